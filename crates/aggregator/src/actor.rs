@@ -1,4 +1,4 @@
-//! The thread that owns this member's node and its disk.
+//! The owner thread: the event loop that drives this aggregator's Raft node and does all its disk writes.
 
 mod compaction;
 mod intake;
@@ -37,24 +37,24 @@ pub use watchdog::{STANDSTILL, WatchdogSchedule};
 /// The step of the election clock ([`multibeam_ledger::node::NodeConfig`] counts in these).
 const TICK: Duration = Duration::from_millis(50);
 
-/// The pause between the ticks of a leader without a network. It has no heartbeats to send, and no election to fear.
+/// The tick interval of a leader without peers, which needs no heartbeats or elections.
 const STANDALONE_TICK: Duration = Duration::from_millis(500);
 
 /// How many events of other members are handled at once, before the results are written.
 const MAX_EVENTS_PER_BATCH: usize = 1024;
 
-/// In one of this many turns, the owner does a slice of the work that can wait, however busy it is. Otherwise
-/// the log would grow as long as the load lasts.
+/// Even under load, one step of housekeeping runs every this many loop iterations. Otherwise the log would grow as long
+/// as the load lasts.
 const HOUSEKEEPING_EVERY: u64 = 8;
 
-/// How long there must be nothing else to do before such a slice. The next commit also writes what slices
-/// have left since the last one, so they must not follow each other at once.
+/// The idle time before each further housekeeping step. The next commit must also flush what the steps wrote, so they
+/// must not run back to back.
 const HOUSEKEEPING_IDLE_TIME: Duration = Duration::from_millis(5);
 
-/// How long a member that shuts down waits for open requests, and for another one to lead.
+/// How long a member that shuts down waits for open requests, and for another member to become the leader.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
-// The values of Limits::default; its fields explain them.
+// The defaults of `Limits`, documented at its fields.
 const QUEUE_CAPACITY: usize = 1024;
 const MAX_QUEUE_BYTES: u32 = 64 << 20;
 const MAX_PROPOSAL_BYTES: u32 = 48 << 20;
@@ -62,11 +62,11 @@ const MAX_PROPOSAL_BYTES: u32 = 48 << 20;
 /// Limits of the queue in front of the owner thread.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// How many proposals may wait in the queue; further callers wait outside.
+    /// How many proposals may be queued before callers block.
     pub queue: usize,
     /// Bytes of proposals that may wait or be in progress. This also limits the size of one flush.
     pub queue_bytes: u32,
-    /// Bytes of one proposal.
+    /// The maximum size of one proposal, in bytes.
     pub proposal_bytes: u32,
     /// Whether some space on the disk is reserved, so that nothing large is accepted when it is nearly full.
     pub reserve: bool,
@@ -83,7 +83,7 @@ impl Default for Limits {
     }
 }
 
-/// What waits in the queue.
+/// A request to the owner thread.
 pub(crate) enum OwnerRequest {
     /// Commands to commit.
     Propose {
@@ -92,15 +92,15 @@ pub(crate) enum OwnerRequest {
         /// Returns the bytes to the queue's budget when the proposal is answered.
         budget: OwnedSemaphorePermit,
     },
-    /// Encoded entries to commit that are no commands.
+    /// Encoded entries to commit other than commands, such as attachments.
     Entries { entries: Vec<Bytes>, answer: oneshot::Sender<Answer>, budget: OwnedSemaphorePermit },
-    /// A question that is not a proposal.
+    /// A request that is not a proposal.
     Ask { question: NodeRequest, answer: oneshot::Sender<Answer> },
     /// Accept nothing more, finish what is waiting, and stop.
     Close,
 }
 
-/// A question to the node.
+/// A request to the node other than a proposal.
 pub(crate) enum NodeRequest {
     Read,
     Heartbeat(Epoch),
@@ -108,7 +108,7 @@ pub(crate) enum NodeRequest {
     Members { change: MemberChange, force: bool },
 }
 
-/// Somebody who waits for an answer.
+/// A caller that waits for an answer.
 struct PendingCaller {
     answer: oneshot::Sender<Answer>,
     _budget: Option<OwnedSemaphorePermit>,
@@ -118,17 +118,16 @@ struct OwnerThread<D> {
     disk: D,
     shared: Arc<SharedLedgerState>,
     peers: Option<Peers>,
-    /// The other members that `peers` knows.
+    /// The other members, as last passed to `peers`.
     peer_addresses: Vec<(NodeId, String)>,
     pending_callers: HashMap<Ticket, PendingCaller>,
     last_ticket: u64,
     applied: watch::Sender<u64>,
-    /// A newer state for the disk.
     compaction: CompactionPhase,
-    /// Whether there may be disk work that can wait: a compaction, and what it leaves behind.
+    /// Whether low-priority disk work may be pending: a compaction, or the clean-up after one.
     needs_housekeeping: bool,
     space: DiskSpaceMonitor,
-    /// Grows with each turn, and with the progress of the disk within a turn. The watchdog checks it.
+    /// A counter for the watchdog. It grows with each loop iteration, and as the disk makes progress within one.
     progress: Arc<AtomicU64>,
 }
 
@@ -139,12 +138,12 @@ impl<D: Disk> OwnerThread<D> {
         mut events: mpsc::Receiver<PeerEvent>,
     ) -> Result<(), LedgerError> {
         let mut ticks = interval(TICK);
-        // Ticks that were missed because this thread was held up must not count as silence of the others.
+        // If this thread was blocked, a burst of missed ticks would make the other members look unresponsive.
         ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         let (mut messages, mut peer_events) = (Vec::new(), Vec::new());
         let mut shutdown_deadline = None;
-        // The queue limits what can wait, so one batch takes all of it: callers that came during the last
-        // flush share the next one.
+        // The queue is bounded, so one batch can drain it. All callers that arrived during the last flush then share
+        // the next flush.
         let max_batch = self.shared.limits.queue;
         let mut iterations = 0_u64;
         loop {
@@ -158,8 +157,7 @@ impl<D: Disk> OwnerThread<D> {
                     self.feed_node(Input::Tick)?;
                     self.check_disk_space()?;
                 }
-                // Before the events that may come in every turn: this one is rare, and without it, nothing is
-                // compacted.
+                // Polled before the busy channels, which could otherwise starve compaction.
                 encoded = self.compaction.wait_until_encoded() => {
                     encoded?;
                     self.needs_housekeeping = true;
@@ -209,7 +207,7 @@ impl<D: Disk> OwnerThread<D> {
         }
     }
 
-    /// Whether nobody is waiting for this node any more, including the other members.
+    /// Whether no caller is waiting, and any leadership has been handed over.
     fn has_finished(&self) -> bool {
         let alone = self.peer_addresses.is_empty();
         self.pending_callers.is_empty() && (alone || !self.shared.read_node().leads())
@@ -219,7 +217,7 @@ impl<D: Disk> OwnerThread<D> {
         self.feed_node_batch([input])
     }
 
-    /// Handles all inputs without letting readers in between: there may be hundreds.
+    /// Passes inputs to the Raft node under a single write lock, because there may be hundreds.
     fn feed_node_batch(
         &mut self,
         inputs: impl IntoIterator<Item = Input>,

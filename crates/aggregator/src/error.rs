@@ -1,4 +1,4 @@
-//! Why the ledger does not do what it was asked.
+//! The errors of ledger operations.
 
 use std::io;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use multibeam_model::command::DecodeError;
 
 use crate::store::StoreError;
 
-/// The ledger cannot do what it was asked.
+/// A ledger operation failed.
 #[derive(Debug, thiserror::Error)]
 pub enum LedgerError {
     /// The storage failed. The ledger has stopped.
@@ -22,7 +22,7 @@ pub enum LedgerError {
     /// An entry of the log cannot be read.
     #[error("cannot read entry {index} of the ledger's log")]
     Entry {
-        /// The entry.
+        /// The entry's log index.
         index: u64,
         /// The underlying error.
         #[source]
@@ -48,9 +48,9 @@ pub enum LedgerError {
     /// A proposal is too large.
     #[error("a proposal of {bytes} bytes is too large, at most {most} are accepted")]
     TooLarge {
-        /// The size that was found, in bytes.
+        /// The proposal's size, in bytes.
         bytes: usize,
-        /// The limit.
+        /// The limit, in bytes.
         most: u32,
     },
     /// This node is not the leader, so the outcome of a proposal is unknown. It is safe to ask again.
@@ -80,8 +80,7 @@ pub enum LedgerError {
     /// in progress took effect is known after the next start.
     #[error("the ledger has stopped")]
     Stopped,
-    /// The thread that owns the ledger hangs. It may hold what others need, so only the end of the process
-    /// helps.
+    /// The thread that owns the ledger hangs. It may hold locks that other threads need, so the process must exit.
     #[error(
         "the ledger has made no progress for {} s: its disk does not finish an operation (hint: \
          check the disk and the kernel's log, and start again; nothing that was acknowledged is lost)",
@@ -94,14 +93,14 @@ pub enum LedgerError {
     /// This member was removed from its group.
     #[error("this aggregator was removed from its group (hint: its directory is no longer needed)")]
     Removed,
-    /// Other members know this one with another directory.
+    /// This member's data directory was replaced: other members remember a different one.
     #[error(
         "member {by} knows this aggregator with another directory: what that one has acknowledged is \
          missing in this one (hint: bring the old directory back, or `multibeam aggregator remove` this \
          member and add a new one with another number)"
     )]
     Disowned {
-        /// The member that says so.
+        /// The member that detected the mismatch.
         by: NodeId,
     },
     /// The directory belongs to another member.
@@ -118,7 +117,7 @@ pub enum LedgerError {
     /// The entry exists, but has no payload.
     #[error("entry {index} of the ledger's log has no payload")]
     NoPayload {
-        /// The entry.
+        /// The entry's log index.
         index: u64,
     },
     /// A thread of the ledger could not be started, or panicked.
@@ -126,7 +125,7 @@ pub enum LedgerError {
     Thread(#[source] io::Error),
 }
 
-/// The member that leads.
+/// The leader of the aggregators' Raft group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leader {
     /// The leader's number.

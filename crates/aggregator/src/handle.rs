@@ -1,4 +1,4 @@
-//! How the rest of the process uses the ledger.
+//! The in-process API of a running ledger: proposals, reads, and shutdown.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -94,7 +94,7 @@ impl Handle {
     pub(crate) async fn attach(&self, bytes: Bytes) -> Result<Vec<Reply>, LedgerError> {
         let (attachment, _) = Attachment::decode(&bytes).map_err(LedgerError::Command)?;
         let is_leader = self.shared.read_node().leads();
-        // A new leader may not know the run yet. Then the log decides.
+        // A new leader may not know the run yet. The attachment is then checked when it is applied.
         let declined = self.read(|ledger| {
             ledger
                 .run(&attachment.run)
@@ -104,7 +104,7 @@ impl Handle {
         if let Some(reply) = declined {
             return Ok(vec![reply]);
         }
-        // The decisions of a run wait for its records.
+        // Records are accepted even on a nearly full disk, because a run's decisions wait for them.
         let is_large = attachment.subject.quota_category() != QuotaCategory::Records;
         let bytes = Bytes::from(attachment.encode());
         self.commit(bytes.len(), is_large, |answer, budget| OwnerRequest::Entries {
@@ -205,7 +205,7 @@ impl Handle {
         }
     }
 
-    /// Begins a change of members; with `force` even if too few would be alive afterwards.
+    /// Starts a membership change; with `force` even if too few members would be alive afterwards.
     ///
     /// # Errors
     /// [`LedgerError::Members`] with the reason if it is refused; [`LedgerError::NotLeader`];
@@ -264,8 +264,8 @@ impl Handle {
         .await
     }
 
-    /// Waits for the owner's answer. An owner that is stuck never gives one, and does not release those who
-    /// wait for it either.
+    /// Waits for the owner thread's answer, or for the ledger to stop. A stuck owner neither answers nor drops the
+    /// channel.
     async fn await_answer_or_stop(
         &self,
         answer: impl Future<Output = Option<Answer>>,
@@ -320,7 +320,7 @@ impl Handle {
         self.read(|ledger| ledger.runs().map(RunRecord::line).collect())
     }
 
-    /// Reads the state. Nothing is applied while `inspect` runs, so it should be short.
+    /// Calls `inspect` with the state. Nothing is applied while it runs, so it should be quick.
     pub fn read<T>(&self, inspect: impl FnOnce(&Ledger) -> T) -> T {
         inspect(self.shared.read_node().ledger())
     }
@@ -351,7 +351,7 @@ impl Handle {
         Ok(entry.ok_or(LedgerError::NoPayload { index })?.data)
     }
 
-    /// The bytes that one command brought.
+    /// The payload of the command at `index`.
     fn bytes_at(&self, index: u64) -> Result<Vec<u8>, LedgerError> {
         let command = Command::decode(&self.read_log_entry(index)?);
         let command =
@@ -372,12 +372,12 @@ impl Handle {
     /// this returns, the storage is closed. Any handle may call it, even more than once.
     ///
     /// # Errors
-    /// What stopped the ledger, if it was not this call.
+    /// The failure that stopped the ledger, if any.
     pub async fn shutdown(&self) -> Result<(), Arc<LedgerError>> {
         tokio::select! {
             // Fails if it has already stopped.
             _ = self.queue.send(OwnerRequest::Close) => {}
-            // There may be no room in the queue if the owner is stuck.
+            // The queue may be full if the owner thread is stuck.
             _ = self.stopped() => {}
         }
         self.stopped().await
@@ -386,7 +386,7 @@ impl Handle {
     /// Waits until the ledger has stopped, and returns the reason if it was a failure.
     ///
     /// # Errors
-    /// What stopped the ledger.
+    /// The failure that stopped the ledger.
     pub async fn stopped(&self) -> Result<(), Arc<LedgerError>> {
         let mut stopped = self.stopped.clone();
         let exit = stopped.wait_for(Option::is_some).await;

@@ -1,14 +1,14 @@
-//! The aggregator: stores the ledger durably, and serves it to everybody who needs it.
+//! The aggregator: stores the ledger (the record of all runs) durably, replicates it, and serves it over gRPC.
 //!
-//! Rendering holds at most one payload in memory, and the owner thread never waits for another member.
+//! Rendering reports holds at most one payload in memory, and writing never blocks on another aggregator.
 //!
-//! One thread owns the log and is the only one that writes ([`Aggregator::start`]). Proposals wait in a
-//! bounded queue. The thread takes all that are waiting, makes them durable with one flush, applies them to
-//! [`multibeam_ledger::Ledger`], and only then answers. Readers copy what they need and read payloads
-//! directly from the log.
+//! The *owner thread* is the only one that writes to the log ([`Aggregator::start`]). Proposals wait in a bounded
+//! queue. The thread takes all that are waiting, makes them durable with one flush, applies them to
+//! [`multibeam_ledger::Ledger`], and only then answers. Readers copy what they need and read payloads directly from the
+//! log.
 //!
-//! What this crate never does: it decides nothing about runs. Every rule is in the ledger's state machine;
-//! this crate stores, sends, and renders.
+//! This crate makes no decisions about runs. Every rule is in the ledger's state machine; this crate stores, sends, and
+//! renders.
 //!
 //! ```text
 //! propose ─▶ queue ─▶ owner thread: append + flush ─▶ apply ─▶ answer

@@ -1,4 +1,4 @@
-//! The metrics of a member.
+//! The aggregator's Prometheus metrics.
 
 use std::fmt;
 use std::time::Duration;
@@ -49,8 +49,8 @@ impl WriteMetrics {
 }
 
 impl Handle {
-    /// Registers `ledger_commit_seconds` (from a proposal to its answer), `ledger_write_*` (what is synced
-    /// together), `raft_*` (this member's state in its group), and `ledger_*` (what the ledger contains).
+    /// Registers `ledger_commit_seconds` (from a proposal to its answer), `ledger_write_*` (synced writes), `raft_*`
+    /// (this member's state in its group), and `ledger_*` (the ledger's contents).
     pub fn register(&self, registry: &mut Registry) {
         registry.register_with_unit(
             "ledger_commit",
@@ -70,7 +70,7 @@ impl Handle {
     }
 }
 
-/// The status of a member, read at each request.
+/// Collects this member's status on each scrape.
 #[derive(Debug)]
 struct StatusCollector(Handle);
 

@@ -1,16 +1,17 @@
-//! How the members of a group of aggregators reach each other.
+//! The gRPC transport for Raft messages and snapshots between aggregators.
 //!
 //! ```text
 //!  owner ──send──▶ queue ─▶ task per member ══Deliver══▶ checks ──PeerEvent::Message──▶ owner
 //!        ──snapshot──▶ log, piece by piece ══Install══▶ checks ──Stage, …, Install───▶
 //! ```
 //!
-//! The owner of the node never waits for another member: what does not fit into a queue is dropped, and raft
-//! sends it again. Incoming messages are checked before the owner sees them: they must be from this group,
-//! for this member, from the member that the certificate names, and of a kind that members send.
+//! The owner (the thread that drives the Raft node) never waits for another member: if that member's send queue is
+//! full, the message is dropped, and raft resends it. Incoming messages are checked before the owner sees them: they
+//! must be from this group, for this member, from the member that the certificate names, and of a kind that members
+//! send.
 //!
-//! A state is sent in pieces, each with the checksum of everything up to it. Neither side has more in memory
-//! than the state itself and a few pieces, however large all payloads are together.
+//! A snapshot is sent in chunks, each with a running checksum. Neither side holds more in memory than the snapshot and
+//! a few chunks, however large the payloads are in total.
 
 pub mod assemble;
 mod check;
@@ -55,7 +56,7 @@ pub struct Peers {
     shared: Arc<TransportState>,
 }
 
-/// Receives what other members send.
+/// The gRPC service that receives messages and snapshots from other members.
 #[derive(Clone)]
 pub struct RaftService {
     shared: Arc<TransportState>,
@@ -64,7 +65,7 @@ pub struct RaftService {
 // === impl Peers ===
 
 impl Peers {
-    /// Does not connect yet. Its tasks belong to the group of `spawner` and end with it.
+    /// Creates the transport without connecting. Its tasks belong to the group of `spawner` and end with it.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -131,9 +132,8 @@ impl Peers {
         }
     }
 
-    /// Has a state encoded on a thread of its own, sends it, and reports the result with
-    /// [`PeerEvent::SnapshotSent`]. If another state is still on its way to the same member, that one is
-    /// dropped without a report.
+    /// Encodes a snapshot on a separate thread, sends it, and reports the result with [`PeerEvent::SnapshotSent`]. An
+    /// unfinished earlier transfer to the same member is aborted without a report.
     #[doc(hidden)]
     pub fn send_snapshot(
         &self,
@@ -165,7 +165,7 @@ impl std::fmt::Debug for Peers {
 
 // === impl RaftService ===
 
-/// How many answers of a call may wait for their reader.
+/// How many responses of an `Install` call may be buffered.
 const RESPONSE_BUFFER_SIZE: usize = 2;
 
 #[tonic::async_trait]

@@ -1,8 +1,8 @@
-//! Files made from the ledger: the report files of a target, and the summary of a run.
+//! Generates result files from the ledger: the reports of a target, and the summary of a run.
 //!
-//! Nothing here is stored. A file is rendered on request from the run's record, its catalogs, and the
-//! payloads, of which only one at a time is in memory. All of this blocks on the disk, so call it from a
-//! thread that may block.
+//! Nothing here is stored. A file is rendered on request from the run's record, its catalogs (lists of specs), and its
+//! payloads (compressed spec reports), which are loaded one at a time. These functions read the disk, so call them from
+//! a thread that may block.
 
 mod follow;
 mod incidents;
@@ -41,14 +41,15 @@ pub use source::feed::{Feed, Piece};
 #[doc(hidden)]
 pub const CATALOG: &str = "catalog.json";
 
-/// The name of the file with the skips that a cluster could not be asked about. It is not among the results.
+/// The name of the file that counts skipped specs that were not tried on every cluster of their target. It is not among
+/// the results.
 #[doc(hidden)]
 pub const UNCHECKED_SKIPS: &str = "unchecked-skips.json";
 
 /// The largest payload after decompression, in bytes: workers take no larger report from a suite.
 const MAX_PAYLOAD_BYTES: usize = 256 << 20;
 
-/// A file cannot be made.
+/// A file cannot be generated.
 #[derive(Debug, thiserror::Error)]
 pub enum FileError {
     /// The run is unknown.
@@ -70,7 +71,7 @@ pub enum FileError {
     NoFile {
         /// The name asked for.
         name: String,
-        /// The names there are.
+        /// The valid names.
         known: &'static [&'static str],
     },
     /// The target's specs are not known yet, or its suite could not be discovered.
@@ -230,7 +231,7 @@ pub(crate) fn parse_run_spec(record: &RunRecord) -> Result<RunSpec, FileError> {
     serde_json::from_slice(&record.spec).map_err(FileError::Spec)
 }
 
-/// A payload as the suite sent it.
+/// Reads and decompresses a payload.
 pub(crate) fn read_payload(
     ledger: &Handle,
     reference: PayloadRef,
@@ -240,7 +241,7 @@ pub(crate) fn read_payload(
     unpacked.map_err(|source| PayloadError::Decompress { index: reference.index, source })
 }
 
-/// What discovery found out about a target, if it was admitted.
+/// A target's stored discovery result (its catalog and dry run), if there is one.
 fn read_discovery_result(
     ledger: &Handle,
     record: &RunRecord,
@@ -253,7 +254,7 @@ fn read_discovery_result(
     Admission::decode(&bytes.into()).map(Some).map_err(FileError::Admission)
 }
 
-/// The catalog of a target, if one was admitted.
+/// A target's stored catalog, if there is one.
 pub(crate) fn read_stored_catalog(
     ledger: &Handle,
     record: &RunRecord,

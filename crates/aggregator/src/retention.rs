@@ -15,7 +15,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(600);
 /// How many runs are removed at once, so that each command stays small.
 const MAX_RUNS_PER_COMMAND: usize = 100;
 
-/// The ended runs that are older than `retention`, oldest first.
+/// The runs that ended more than `retention` ago, oldest first.
 fn expired_runs(ledger: &Ledger, now: Timestamp, retention: Duration) -> Vec<RunId> {
     let retention = i64::try_from(retention.as_nanos()).unwrap_or(i64::MAX);
     let cutoff = now.0.saturating_sub(retention);
@@ -37,7 +37,7 @@ pub async fn run(ledger: Handle, retention: Duration) {
         let count = runs.len();
         match ledger.propose(vec![Command::Expire { runs }]).await {
             Ok(_) => tracing::info!(count, "removed old runs from the ledger"),
-            // Another member does it.
+            // Expected on a follower: the leader removes the runs.
             Err(error) => tracing::debug!(%error, "old runs stay for now"),
         }
     }

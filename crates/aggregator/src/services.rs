@@ -1,5 +1,5 @@
-//! The gRPC services. They translate and check sizes. Who may call what is decided by the layer in front of
-//! them, from the caller's certificate.
+//! The aggregator's gRPC services. They convert messages and check sizes. The layer in front of them authorizes calls,
+//! based on the caller's certificate.
 
 mod clusters;
 mod forward;
@@ -32,14 +32,14 @@ pub use results::ResultsService;
 /// How many chunks of a stream may wait for a slow reader.
 const MAX_BUFFERED_CHUNKS: usize = 4;
 
-/// The ledger's service, ready to be added to a server. `forward` leads to the other members of
-/// the group, if there are any.
+/// The ledger service, ready to be added to a server. `forward` passes calls to the leader, if the group has other
+/// members.
 #[must_use]
 pub fn ledger_server(ledger: Handle, forward: Option<Forward>) -> LedgerServer<LedgerService> {
     server(LedgerService::new(ledger, forward))
 }
 
-/// The service for the ledger of a single run, which lies among its results.
+/// The service for the ledger of a single run, which is stored in its results directory.
 #[doc(hidden)]
 #[must_use]
 pub fn embedded_ledger_server(ledger: Handle) -> LedgerServer<LedgerService> {
@@ -52,7 +52,7 @@ fn server(service: LedgerService) -> LedgerServer<LedgerService> {
         .max_encoding_message_size(multibeam_proto::MAX_MESSAGE_BYTES)
 }
 
-/// The group's service, ready to be added to a server.
+/// The group membership service, ready to be added to a server.
 #[must_use]
 pub fn group_server(
     ledger: Handle,
@@ -62,7 +62,7 @@ pub fn group_server(
     GroupServer::new(GroupService::new(ledger, forward, identities))
 }
 
-/// The results' service, ready to be added to a server.
+/// The service for result files, ready to be added to a server.
 #[must_use]
 pub fn results_server(ledger: Handle) -> ResultsServer<ResultsService> {
     ResultsServer::new(ResultsService::new(ledger))
@@ -73,7 +73,7 @@ fn chunk(data: bytes::Bytes) -> Chunk {
     Chunk { data }
 }
 
-/// What a caller learns about a failure: its kind. Paths and causes are only for the log.
+/// Converts a ledger error into a gRPC status. Paths and causes are only logged.
 fn ledger_error_to_status(error: &LedgerError) -> Status {
     match error {
         LedgerError::Command(_) => Status::invalid_argument(
@@ -110,7 +110,7 @@ fn ledger_error_to_status(error: &LedgerError) -> Status {
     }
 }
 
-/// What a caller learns about a failure to make a result file.
+/// Converts a failure to generate a result file into a gRPC status.
 fn file_error_to_status(error: &FileError) -> Status {
     match error {
         FileError::NoRun { .. }

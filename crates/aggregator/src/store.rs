@@ -1,4 +1,4 @@
-//! Where the ledger's log is stored.
+//! Durable storage for the ledger's Raft log and snapshots, with backup, restore, and integrity checks.
 
 mod backup;
 mod backup_format;
@@ -42,7 +42,7 @@ pub enum StoreError {
     /// A file operation failed.
     #[error("cannot {action} {}", path.display())]
     Io {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
         /// The file.
         path: PathBuf,
@@ -106,7 +106,7 @@ pub enum StoreError {
         /// The directory.
         dir: PathBuf,
     },
-    /// What is stored is not what was written.
+    /// The stored data is corrupt.
     #[error(
         "the ledger in {} is damaged: {what} (hint: in a group, remove this member and add a new one \
          with another number; restore a single aggregator from a backup)",
@@ -115,7 +115,7 @@ pub enum StoreError {
     Damaged {
         /// The directory.
         dir: PathBuf,
-        /// What is wrong with it.
+        /// A description of the damage.
         what: String,
     },
     /// There is no space left on the disk of the directory.
@@ -128,7 +128,7 @@ pub enum StoreError {
         /// The directory.
         dir: PathBuf,
     },
-    /// The directory is not new.
+    /// The directory is already initialized.
     #[error(
         "{} belongs to node {} of group {:?} (hint: give every node a directory of its own)",
         dir.display(), identity.node, identity.group
@@ -144,7 +144,7 @@ pub enum StoreError {
     Unfit {
         /// The directory.
         dir: PathBuf,
-        /// What is wrong with the request.
+        /// The rule that the request broke.
         what: String,
     },
     /// An earlier call has failed. Only the next start can find out what is on the disk.
@@ -185,7 +185,7 @@ pub enum StoreError {
     /// A backup cannot be written or read.
     #[error("cannot {action} the backup")]
     Backup {
-        /// What was tried.
+        /// The operation that failed.
         action: &'static str,
         /// Why the operation failed.
         #[source]
@@ -194,7 +194,7 @@ pub enum StoreError {
     /// The input of a restore is not a backup, or not a complete one.
     #[error("this is not a complete backup: {what} (hint: use another copy of it)")]
     BadBackup {
-        /// What is wrong with it.
+        /// A description of the problem.
         what: String,
     },
     /// The backup was written by another version.

@@ -1,7 +1,7 @@
-//! A newer state on its way to the disk: encoded on a thread of its own, then written slice by slice.
+//! Tracks a log compaction: the new snapshot is encoded on a separate thread, then written in small steps.
 //!
-//! The owner continues meanwhile. Encoding a state with some hundred thousand reports takes tenths of a
-//! second, and all members do it at about the same time.
+//! The ledger's event loop keeps serving meanwhile. Blocking it would stall the whole Raft group: encoding a few
+//! hundred thousand reports takes tenths of a second, and all members compact at about the same time.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -15,7 +15,7 @@ use multibeam_rt::background::{Priority, in_background};
 
 use crate::error::LedgerError;
 
-/// How far a newer state has got on its way to the disk.
+/// The phase of the current compaction.
 #[derive(Default)]
 pub(super) enum CompactionPhase {
     /// Nothing is in progress.
@@ -33,13 +33,13 @@ pub(super) enum CompactionPhase {
 }
 
 impl CompactionPhase {
-    /// Encoding starts when [`CompactionPhase::wait_until_encoded`] is polled.
+    /// Encoding starts when [`Self::wait_until_encoded`] is first polled.
     pub(super) fn start(compaction: Compaction) -> Self {
         let encoding = in_background("compaction", Priority::Tenth, || compaction.make());
         Self::Encoding { state: encoding.boxed(), expired: BTreeSet::new() }
     }
 
-    /// Returns when the state can be written; never if none is being encoded.
+    /// Completes when the snapshot is ready to be written; never if none is being encoded.
     pub(super) async fn wait_until_encoded(&mut self) -> Result<(), LedgerError> {
         let Self::Encoding { state, expired } = self else { return std::future::pending().await };
         let (mut snapshot, _) = state.await.map_err(LedgerError::Thread)?;

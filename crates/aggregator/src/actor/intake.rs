@@ -1,4 +1,4 @@
-//! Turns what callers and other members say into inputs of the node.
+//! Converts callers' requests and peer events into inputs for the Raft node.
 
 use multibeam_ledger::node::io::Input;
 
@@ -8,7 +8,7 @@ use crate::peers::PeerEvent;
 use crate::store::Disk;
 
 impl<D: Disk> OwnerThread<D> {
-    /// The input that follows from a message; `None` if there is none.
+    /// Converts a message into a node input; `None` if it needs none.
     pub(super) fn input_for(&mut self, message: OwnerRequest) -> Option<Input> {
         Some(match message {
             OwnerRequest::Propose { commands, answer, budget } => {
@@ -48,7 +48,7 @@ impl<D: Disk> OwnerThread<D> {
                 Ok(())
             }
             PeerEvent::SnapshotHas { reply } => {
-                // This fails if the stream has broken in the meantime. The same goes for all replies here.
+                // Replies here fail only if the peer's stream has broken, so errors are ignored.
                 let _ = reply.send(self.shared.read_node().status().commit);
                 Ok(())
             }

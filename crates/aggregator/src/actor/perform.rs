@@ -1,4 +1,4 @@
-//! Does what the node wants, in the order that it says: sends, answers, and writes.
+//! Does the Raft node's I/O, in the required order: sends messages, answers callers, and writes to disk.
 
 use multibeam_ledger::node::io::{Answer, OutgoingMessage, SnapshotOrder, Ticket};
 
@@ -9,14 +9,14 @@ use crate::error::LedgerError;
 use crate::store::Disk;
 
 impl<D: Disk> OwnerThread<D> {
-    /// Does everything that has to be done now.
+    /// Performs the node's pending work until there is none.
     pub(super) fn perform_pending_io(&mut self) -> Result<(), LedgerError> {
         loop {
             let Some(work) = self.shared.write_node().work()? else { return Ok(()) };
             self.send(work.send, work.snapshots);
             self.answer_callers(work.answers);
             if let Some(install) = work.install {
-                // It begins after everything that this node was about to compact.
+                // The installed snapshot is newer than any compaction in progress.
                 self.compaction = CompactionPhase::Idle;
                 self.disk.install(&install)?;
                 let payloads = self.shared.read_node().ledger().payloads(..);
@@ -50,7 +50,7 @@ impl<D: Disk> OwnerThread<D> {
         }
     }
 
-    /// One slice of the work that can wait; true while there is more.
+    /// Does one step of compaction or clean-up. Returns true while there is more to do.
     pub(super) fn housekeeping_step(&mut self) -> Result<bool, LedgerError> {
         let CompactionPhase::Writing(snapshot) = &self.compaction else {
             return Ok(self.disk.tidy()?);
@@ -77,7 +77,7 @@ impl<D: Disk> OwnerThread<D> {
     fn answer_callers(&mut self, answers: Vec<(Ticket, Answer)>) {
         for (ticket, answer) in answers {
             if let Some(caller) = self.pending_callers.remove(&ticket) {
-                // Nobody listens if the caller has gone. Its commands count anyway.
+                // The caller may have stopped waiting. Its commands take effect anyway.
                 let _ = caller.answer.send(answer);
             }
         }

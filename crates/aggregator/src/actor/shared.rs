@@ -1,4 +1,4 @@
-//! What the owner thread and the handles share.
+//! State shared between the thread that owns the ledger and the handles to it.
 
 use std::error::Error;
 use std::sync::Arc;
@@ -19,10 +19,10 @@ use crate::error::LedgerError;
 use crate::metrics::WriteMetrics;
 use crate::store::SharedReader;
 
-/// The node of this member.
+/// This aggregator's Raft node.
 pub(crate) type LocalNode = Node<LogReader>;
 
-/// Reads the log until the ledger stops. Then the storage is released, even if somebody still has a handle.
+/// Reads the log until the ledger stops. The storage is then released, even if handles remain.
 #[derive(Clone)]
 pub(crate) struct LogReader(Arc<RwLock<Option<SharedReader>>>);
 
@@ -43,16 +43,15 @@ impl ReadLog for LogReader {
     }
 }
 
-/// What the owner thread and the handles share.
+/// State shared between the owner thread and the handles.
 pub(crate) struct SharedLedgerState {
     node: RwLock<LocalNode>,
     pub(crate) reader: LogReader,
     pub(crate) queue_byte_budget: Arc<Semaphore>,
     pub(crate) limits: Limits,
     pub(crate) write_metrics: WriteMetrics,
-    /// Whether the disk is nearly full.
     pub(crate) is_disk_nearly_full: AtomicBool,
-    /// The progress of the owner, until that is gone.
+    /// The owner thread's progress counter, until that thread exits.
     pub(crate) progress: Weak<AtomicU64>,
 }
 
@@ -75,7 +74,7 @@ impl SharedLedgerState {
         }
     }
 
-    // Only a panic of the owner can poison it, and the owner is gone then.
+    // Poisoning is ignored: only a panic of the owner thread causes it, and that thread has then exited.
 
     pub(crate) fn write_node(&self) -> RwLockWriteGuard<'_, LocalNode> {
         self.node.write().unwrap_or_else(PoisonError::into_inner)

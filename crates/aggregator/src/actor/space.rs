@@ -1,6 +1,6 @@
-//! What a member does while its disk is nearly full: it continues with everything small, and accepts nothing
-//! large. So the disk does not fill up completely, which would stop the member, and all others whose disks
-//! have the same size. When there is space again, it continues by itself.
+//! Handles a nearly full disk: the aggregator rejects large commands, but still accepts small ones. A completely full
+//! disk would stop this aggregator, and also every replica with a disk of the same size. Normal service resumes
+//! automatically when there is space again.
 
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -15,14 +15,13 @@ use crate::store::{Disk, DiskSpace};
 /// The time between two checks of the disk.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How many checks there are before a member hands over the lead again because of its disk. If all disks are
-/// nearly full, each member leads for a while.
+/// The number of checks between two leadership transfers due to low disk space. If all disks are nearly full, each
+/// member leads for a while.
 const CHECKS_BETWEEN_TRANSFERS: u32 = 120;
 
-/// When to check, and what to do then.
+/// The schedule of disk space checks.
 #[derive(Debug)]
 pub(super) struct DiskSpaceMonitor {
-    /// Whether to check at all.
     enabled: bool,
     /// When the next check is due.
     next_check: Instant,

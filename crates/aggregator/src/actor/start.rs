@@ -1,4 +1,4 @@
-//! How a member starts: in a new directory, or with what it left.
+//! Starts an aggregator, from a new or an existing data directory.
 
 use std::collections::{BTreeMap, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -22,34 +22,34 @@ use crate::handle::{ExitResult, Handle};
 use crate::peers::{PeerEvent, Peers};
 use crate::store::{Disk, Identity};
 
-/// What a member is when its directory is new. Later starts continue from the directory.
+/// How a member with a new directory enters its Raft group. Later starts continue from the directory.
 #[derive(Clone, Debug)]
 pub enum Membership {
-    /// One of the members that found the group. All of them get the same list.
+    /// One of the group's initial members. All of them get the same list.
     Founding(BTreeMap<NodeId, Member>),
     /// This member waits to be added to a group.
     Joining,
 }
 
-/// What is needed to start a member of a group.
+/// The inputs for starting a member of a Raft group.
 pub struct Setup<D> {
     /// This member's disk.
     pub disk: D,
     /// The number of this member, and its group.
     pub identity: Identity,
-    /// What this member is when the disk is new.
+    /// How this member enters the group if the disk is new.
     pub membership: Membership,
-    /// The connection to the others, and the events from there; `None` if there are none.
+    /// The transport to the other members, and its events; `None` without other members.
     pub peers: Option<(Peers, mpsc::Receiver<PeerEvent>)>,
     /// How the node is set up; [`Aggregator::config`] returns the settings for production.
     pub config: NodeConfig,
     /// Limits of this member's queue.
     pub limits: Limits,
-    /// When this member's watchdog checks. A member without `peers` has none.
+    /// The watchdog's schedule. A member without `peers` has no watchdog.
     pub looks: WatchdogSchedule,
 }
 
-/// The owner of the ledger.
+/// Starts the thread that owns the ledger.
 #[derive(Debug)]
 pub struct Aggregator;
 
@@ -64,7 +64,7 @@ impl Aggregator {
     /// # Panics
     /// Outside of a tokio runtime.
     pub fn alone(disk: impl Disk) -> Result<Handle, LedgerError> {
-        // Nobody frees space while a command waits, so it has to fail with the error of the disk.
+        // No operator frees space during a single-machine run, so fail with the disk's error instead of waiting.
         Self::alone_with(disk, Limits { reserve: false, ..Limits::default() })
     }
 
@@ -147,7 +147,7 @@ impl Aggregator {
             let run = AssertUnwindSafe(move || runtime.block_on(owner.run(requests, events)));
             report_exit(&exit_tx, catch_unwind(run).unwrap_or(Err(LedgerError::Stopped)));
         })?;
-        // Nobody could take over from a ledger without a network, so it waits for its disk.
+        // A standalone ledger has no replica to take over, so it waits for its disk without a watchdog.
         if is_replica {
             spawn("ledger watchdog", move || {
                 if watchdog::wait_for_stall(&progress, &schedule) {
@@ -178,7 +178,7 @@ fn report_exit(stopped: &watch::Sender<ExitResult>, result: Result<(), LedgerErr
     });
 }
 
-/// The node on its disk, which is set up first if it is new.
+/// Opens the node stored on `disk`. A new disk is initialized first, with `Disk::found`.
 fn open<D: Disk>(
     disk: &mut D,
     identity: &Identity,
@@ -209,7 +209,7 @@ fn open<D: Disk>(
 }
 
 impl<D: Disk> OwnerThread<D> {
-    /// Does what is due before the first request: a group of one applies its whole log.
+    /// Does the work that is due before the first request: a group of one applies its whole log.
     fn initialize(&mut self) -> Result<(), LedgerError> {
         self.perform_pending_io()?;
         self.publish_applied_index();

@@ -1,20 +1,19 @@
 //! Checks whether the thread that owns the ledger makes progress.
 //!
-//! A disk may accept a write and never finish it: because a file system hangs, or because of sled 0.34, which
-//! can deadlock (`docs/decisions/0002-sled-durability.md`). The thread itself cannot notice this. So another
-//! one watches a number that grows with each of its turns and with each sync of its disk. It needs no
-//! runtime, whose threads may all be waiting for the owner's lock.
+//! A disk may accept a write and never finish it, because a file system hangs or because sled 0.34 deadlocks
+//! (`docs/decisions/0002-sled-durability.md`). The blocked thread cannot notice this, so a second thread watches a
+//! counter that grows with each loop iteration and each disk sync. The watchdog avoids the async runtime, whose threads
+//! may all be waiting for the owner's lock.
 
 use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::Receiver;
 use std::time::Duration;
 
-/// How long the owner may take from one turn, or one sync of its disk, to the next. It takes at least two turns
-/// a second even without requests, and only a state of hundreds of megabytes takes many syncs.
+/// How long the owner thread may go without a loop iteration or a disk sync. It iterates at least twice a second even
+/// when idle, and only a snapshot of hundreds of megabytes takes many syncs.
 pub const STANDSTILL: Duration = Duration::from_secs(30);
 
-/// How often the watchdog checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How many checks without progress show that the ledger's thread is stuck. Checks are counted, not time: there are
@@ -27,7 +26,7 @@ pub enum WatchdogSchedule {
     /// Every second.
     #[default]
     EverySecond,
-    /// The watchdog checks at each message; for tests. The watch ends with the sender.
+    /// On each message, for tests. The watchdog exits when the sender is dropped.
     Told(Receiver<()>),
 }
 
@@ -44,16 +43,15 @@ impl WatchdogSchedule {
     }
 }
 
-/// What was seen so far.
+/// The last value of the progress counter, and how long it has not changed.
 #[derive(Debug, Default)]
 struct StallDetector {
     progress: Option<u64>,
-    /// Checks since then that saw the same number.
     stalled_checks: u64,
 }
 
 impl StallDetector {
-    /// Checks the number; true if it has been the same for too long.
+    /// Records the counter's value. Returns true if it has not changed for too long.
     fn check(&mut self, progress: u64) -> bool {
         self.stalled_checks =
             if self.progress == Some(progress) { self.stalled_checks + 1 } else { 0 };
@@ -62,7 +60,7 @@ impl StallDetector {
     }
 }
 
-/// Watches until the owner is stuck (true) or gone (false).
+/// Watches until the owner thread is stuck (true) or has exited (false).
 pub(super) fn wait_for_stall(progress: &Weak<AtomicU64>, schedule: &WatchdogSchedule) -> bool {
     let mut detector = StallDetector::default();
     while schedule.wait() {

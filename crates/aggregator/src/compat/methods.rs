@@ -33,8 +33,8 @@ impl Handle {
 }
 
 impl PeerIdentities {
-    /// Whether a member has the same directory as at the first contact. The first contact itself is recorded,
-    /// durably when this returns.
+    /// Checks that a member has the same directory id as at first contact. At first contact, the id is durably
+    /// recorded.
     pub fn meet(&self, node: NodeId, directory_id: u64) -> Result<bool, StoreError> {
         self.check_directory_id(node, directory_id)
     }
@@ -48,9 +48,8 @@ impl Peers {
         self.set_members(members)
     }
 
-    /// Has a state encoded on a thread of its own, sends it, and reports the result with
-    /// [`PeerEvent::SnapshotSent`]. If another state is still on its way to the same member, that one is
-    /// dropped without a report.
+    /// Encodes a snapshot on a separate thread, sends it, and reports the result with [`PeerEvent::SnapshotSent`]. An
+    /// unfinished earlier transfer to the same member is aborted without a report.
     pub fn snapshot(
         &self,
         to: NodeId,

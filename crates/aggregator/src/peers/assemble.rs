@@ -1,5 +1,5 @@
-//! Puts a state together from its parts. It reads nothing and waits for nothing, so that tests can try every
-//! sequence of parts.
+//! Reassembles an incoming Raft snapshot from its parts: a header, the ledger state, log entries with payloads, and a
+//! trailer. It does no I/O, so that tests can try every sequence of parts.
 
 use bytes::{Bytes, BytesMut};
 use multibeam_ledger::node::disk::{EntryKind, LogEntry, NodeId};
@@ -15,7 +15,7 @@ use super::config::{
 use super::sum::Sum;
 pub use crate::compat::peers_assemble_names::*;
 
-/// The parts of a state that have arrived. After an error it must not be used any more.
+/// Collects and validates the parts of one snapshot. It must not be used after an error.
 #[derive(Debug)]
 pub struct Assembler {
     from: NodeId,
@@ -29,25 +29,25 @@ pub struct Assembler {
     phase: Phase,
 }
 
-/// What follows from a part.
+/// The result of adding a part.
 #[derive(Debug)]
 pub enum Step {
-    /// Nothing yet.
+    /// More parts are needed.
     More,
     /// These entries are complete, and must be stored before more is read.
     Stage(Vec<LogEntry>),
-    /// The whole state has arrived.
+    /// The whole snapshot has arrived.
     All(Box<AssembledSnapshot>),
 }
 
-/// A state that has arrived as it was sent.
+/// A complete, verified snapshot.
 #[derive(Debug)]
 pub struct AssembledSnapshot {
     /// Entries that [`Step::Stage`] has not returned yet.
     pub rest: Vec<LogEntry>,
-    /// The message that announced the state.
+    /// The Raft message that announced the snapshot.
     pub message: ReceivedMessage,
-    /// The state.
+    /// The encoded ledger state.
     pub state: Vec<u8>,
 }
 
@@ -58,10 +58,10 @@ enum Phase {
     Finished,
 }
 
-/// The entries among the parts.
+/// Reassembles log entries, each of which may span several parts.
 #[derive(Debug)]
 struct EntryAssembler {
-    /// The next entry comes after this index, and at most at `last`.
+    /// The next entry's index must be above this, and at most `last`.
     previous_index: u64,
     last: u64,
     announced: u64,
@@ -75,7 +75,7 @@ struct EntryAssembler {
 // === impl Assembler ===
 
 impl Assembler {
-    /// Begins with the first part, which must be a header for this member.
+    /// Starts with the first part, which must be a header for this member.
     ///
     /// # Errors
     /// If it is not a header, or this member does not accept it.
@@ -125,7 +125,7 @@ impl Assembler {
         self.from
     }
 
-    /// The receiver has said that it has the entries up to this index, so none of them may come.
+    /// Records that this member already has the entries up to `index`, so the sender must not include them.
     pub fn set_has(&mut self, index: u64) {
         self.entries.previous_index = index;
     }
@@ -133,7 +133,7 @@ impl Assembler {
     /// Adds the next part.
     ///
     /// # Errors
-    /// If it does not belong there, or is not what was sent.
+    /// If the part is out of order or corrupt.
     pub fn take(&mut self, next: wire::InstallRequest) -> Result<Step, Refusal> {
         let part = next.part.ok_or(Refusal::State { what: "an empty part" })?;
         if self.sum.add(&part)[..] != next.sum[..] {

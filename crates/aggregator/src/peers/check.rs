@@ -1,4 +1,5 @@
-//! Checks that incoming messages are from a member, for this member, and of a kind that members send.
+//! Validates incoming Raft messages: they must come from another member of this aggregator's group, be addressed to
+//! this member, and be of a kind that members send.
 
 use bytes::Bytes;
 use multibeam_ledger::node::disk::NodeId;
@@ -28,7 +29,7 @@ pub enum Refusal {
     Receiver {
         /// This member.
         own: NodeId,
-        /// The intended one.
+        /// The intended recipient.
         meant: NodeId,
     },
     /// The sender's number is not that of another member.
@@ -51,7 +52,7 @@ pub enum Refusal {
         /// The member that the sender claims to be.
         from: NodeId,
     },
-    /// The sender had another directory before.
+    /// The sender's data directory has been replaced since its first contact.
     #[error(
         "member {from} had another directory when it first connected, and has forgotten what was in that one (hint: remove the member, and add a new one with a new number)"
     )]
@@ -68,28 +69,28 @@ pub enum Refusal {
     /// A message contradicts its envelope.
     #[error("a message from {from} to {to} in an envelope from {envelope_from} to {envelope_to}")]
     Addressed {
-        /// According to the message.
+        /// The sender, according to the message.
         from: NodeId,
-        /// According to the message.
+        /// The recipient, according to the message.
         to: NodeId,
-        /// According to the envelope.
+        /// The sender, according to the envelope.
         envelope_from: NodeId,
-        /// According to the envelope.
+        /// The recipient, according to the envelope.
         envelope_to: NodeId,
     },
-    /// A stream has to come from one member.
+    /// The sender or its format changed within a stream.
     #[error("a stream with several senders or formats")]
     Mixed,
     /// A message of raft cannot be read.
     #[error(transparent)]
     Message(#[from] EnvelopeError),
-    /// A state was announced in an envelope, or the header of a state has another message.
+    /// A snapshot message came in an ordinary envelope, or a snapshot's header has another kind of message.
     #[error("a message of a kind that is not sent this way")]
     Kind,
-    /// Something is too long, or there is too much of it.
+    /// A size or count exceeds its limit.
     #[error("{what}: {found}, at most {most} are accepted")]
     TooMuch {
-        /// What.
+        /// The quantity that is limited.
         what: &'static str,
         /// The amount that was found.
         found: u64,
@@ -102,16 +103,16 @@ pub enum Refusal {
         /// The format.
         found: u32,
     },
-    /// The parts of a state do not fit together.
+    /// The parts of a snapshot are inconsistent.
     #[error("a state that contradicts itself: {what}")]
     State {
-        /// In which way.
+        /// A description of the inconsistency.
         what: &'static str,
     },
-    /// The data that arrived is not the data that was sent.
+    /// The data does not match its checksum.
     #[error("{what} was damaged in transit")]
     Damaged {
-        /// What.
+        /// The damaged part.
         what: &'static str,
     },
 }
@@ -146,7 +147,7 @@ impl From<Refusal> for Status {
     }
 }
 
-/// Checks the part that envelopes and states have in common.
+/// Checks the group, sender, and recipient of an envelope or snapshot header. Returns the sender.
 pub(super) fn validate_addressing(
     config: &PeerConfig,
     group: &str,
@@ -167,8 +168,8 @@ pub(super) fn validate_addressing(
     Ok(from)
 }
 
-/// Checks that the caller may speak for member `from`. A certificate restricts this only if its name is a
-/// number: then that is the number of a member.
+/// Checks that the caller may act as member `from`. An aggregator certificate with a numeric name is valid only for the
+/// member with that id.
 pub(super) fn authorize_caller(peer: Option<&Peer>, from: NodeId) -> Result<(), Refusal> {
     let peer = peer.filter(|peer| peer.may_be(Role::Aggregator)).ok_or(Refusal::Role)?;
     let Peer::Certified(identity) = peer else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! How a member presents itself to the others, and limits for what is sent.
+//! Configuration of the transport between aggregators: identity, size limits, and timeouts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,56 +8,55 @@ use multibeam_rt::backoff::Backoff;
 
 use crate::store::PeerIdentities;
 
-/// How a member presents itself to the others.
+/// This member's identity and transport settings.
 #[derive(Clone, Debug)]
 pub struct PeerConfig {
     /// Which member this is.
     pub node: NodeId,
     /// The name of this member's group.
     pub group: String,
-    /// The address at which the others reach it, for their [`super::Connect::connect`].
+    /// The address at which other members reach this one.
     pub address: String,
     /// The newest format of commands that the member reads.
     pub reads: u8,
-    /// The members' directories, as far as they are known.
+    /// The ids of the members' data directories, as far as they are known.
     pub acquaintances: Arc<PeerIdentities>,
     /// Limits for waiting messages.
     pub limits: PeerLimits,
-    /// Times.
+    /// Timeouts and retry delays.
     pub timing: PeerTiming,
 }
 
-/// Limits for what waits for one member. A message that exceeds them alone is accepted if nothing else is
-/// waiting.
+/// Limits of the send queue for one member. A single larger message is accepted if the queue is empty.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PeerLimits {
     /// Number of messages.
     pub messages: usize,
     /// The total size of the messages, in bytes.
     pub bytes: usize,
-    /// Bytes of an incoming state, without its payloads, which are never all in memory.
+    /// The maximum size of an incoming snapshot, without its payloads, which are never all in memory.
     pub state_bytes: u64,
 }
 
-/// Times.
+/// Timeouts and retry delays.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct PeerTiming {
-    /// Between attempts to reach a member. This is short, because a group without a leader waits for it.
+    /// The delay between attempts to reach a member. It is short, because a group without a leader waits for it.
     pub backoff: Backoff,
-    /// Before a failure to send a state is reported.
+    /// The delay before a failed snapshot transfer is reported.
     pub state_backoff: Backoff,
-    /// The limit for making a connection.
+    /// The connect timeout.
     pub connect: Duration,
-    /// A connection that lasted this long has worked, so the next wait is the shortest again.
+    /// A connection that lasted this long counts as healthy, and resets the backoff.
     pub settled: Duration,
-    /// If a state makes no progress for this long, its transfer has failed.
+    /// A snapshot transfer fails if it makes no progress for this long.
     pub stalled: Duration,
     /// How long waiting messages may still be sent to a removed member, or during shutdown.
     pub farewell: Duration,
 }
 
 impl PeerConfig {
-    /// A configuration with the usual limits and waits.
+    /// A configuration with the default limits and timeouts.
     #[must_use]
     pub fn new(
         node: NodeId,
@@ -101,7 +100,7 @@ impl Default for PeerTiming {
     }
 }
 
-// The values of the defaults above; the fields explain them.
+// The defaults of `PeerLimits` and `PeerTiming`, documented at their fields.
 const MAX_QUEUED_MESSAGES: usize = 4096;
 const MAX_QUEUED_BYTES: usize = 64 << 20;
 const MAX_STATE_BYTES: u64 = 1 << 30;
@@ -110,21 +109,20 @@ const BACKOFF_RESET_TIME: Duration = Duration::from_secs(2);
 const STALL_TIMEOUT: Duration = Duration::from_secs(30);
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The most bytes of one raft message: the largest entry, and what surrounds it.
+/// The maximum size of a Raft message: the largest entry plus overhead.
 pub(crate) const MAX_RAFT_MESSAGE_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES + (1 << 16);
-/// The most bytes of one message of gRPC between members.
+/// The maximum size of a gRPC message between members.
 pub(crate) const MAX_WIRE_BYTES: usize = MAX_RAFT_MESSAGE_BYTES + (1 << 16);
-/// The most bytes of waiting messages that are sent together.
+/// The maximum total size of the messages that are batched into one envelope.
 pub(crate) const MAX_ENVELOPE_BYTES: usize = 1 << 20;
-/// The most waiting messages that are sent together.
 pub(crate) const MAX_ENVELOPE_MESSAGES: usize = 1024;
-/// The most bytes of an address, or of a group's name.
+/// The maximum length of an address or a group name.
 pub(crate) const MAX_NAME_BYTES: usize = 512;
-/// The most bytes of a message that carries log entries.
+/// The maximum size of one part of a snapshot.
 pub(crate) const MAX_PART_BYTES: usize = 512 << 10;
 /// The bytes that each part of an entry adds to a message, besides its data.
 pub(crate) const ENTRY_OVERHEAD: usize = 32;
-/// The most bytes of the data of one entry.
+/// The maximum size of one log entry's data.
 pub(crate) const MAX_ENTRY_BYTES: usize = multibeam_proto::MAX_MESSAGE_BYTES;
-/// Bytes of entries that are staged together: few enough for the memory, and enough to be worth a write.
+/// Incoming entries are staged on disk in batches of this size, which bounds memory use and avoids tiny writes.
 pub(crate) const STAGING_BATCH_BYTES: usize = 4 << 20;

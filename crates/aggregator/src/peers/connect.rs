@@ -1,4 +1,4 @@
-//! Connections to other members.
+//! Opens gRPC connections to other aggregators, over TCP or in memory.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -12,8 +12,7 @@ use tonic::transport::Channel;
 /// Why a member cannot be reached.
 pub type ConnectError = Box<dyn Error + Send + Sync>;
 
-/// Makes connections to other members. It is asked for each connection, so that the next one already uses
-/// renewed certificates.
+/// Opens connections to other members. It is called for each connection, so that renewed certificates take effect.
 pub trait Connect: Send + Sync + 'static {
     /// A connection to the member at `address`. The caller stops waiting if it takes too long.
     ///
@@ -22,8 +21,8 @@ pub trait Connect: Send + Sync + 'static {
     fn connect(&self, address: &str) -> BoxFuture<'static, Result<Channel, ConnectError>>;
 }
 
-/// Over TCP, `https://host:port` with certificates. The connection itself is made by the first call, which
-/// fails if nothing is listening there.
+/// Connects over TCP to `https://host:port`, with certificates. The channel connects lazily, so its first call fails if
+/// nothing is listening.
 impl Connect for Security {
     fn connect(&self, address: &str) -> BoxFuture<'static, Result<Channel, ConnectError>> {
         let channel = self.channel(address).map_err(ConnectError::from);
@@ -31,7 +30,7 @@ impl Connect for Security {
     }
 }
 
-/// Members in one process, with any addresses.
+/// An in-process network that maps arbitrary addresses to members.
 #[derive(Debug, Default)]
 pub struct InMemoryNetwork {
     members: Mutex<BTreeMap<String, memory::Connector>>,
@@ -45,12 +44,12 @@ struct NoListener(String);
 // === impl InMemoryNetwork ===
 
 impl InMemoryNetwork {
-    /// Makes `address` lead to `connector`.
+    /// Routes `address` to `connector`.
     pub fn add(&self, address: impl Into<String>, connector: memory::Connector) {
         self.lock().insert(address.into(), connector);
     }
 
-    /// Makes `address` lead nowhere. Open connections stay.
+    /// Removes the route for `address`. Open connections stay.
     pub fn remove(&self, address: &str) {
         self.lock().remove(address);
     }

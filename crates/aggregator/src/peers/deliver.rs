@@ -1,7 +1,8 @@
-//! Incoming messages.
+//! Receives a stream of Raft messages from another aggregator, batched in envelopes.
 //!
-//! Each data directory has a random id, which envelopes carry; 0 means unknown. A member that has
-//! lost its data has a new id. `Acquaintances` stores the ids of this member and of the others.
+//! Each data directory has a random id, which envelopes carry; 0 means unknown. A member that has lost its data has a
+//! new id, and is *disowned*: it must stop. `config.acquaintances` stores the directory ids of this member and of the
+//! others.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -50,8 +51,8 @@ pub(super) async fn receive_message_stream(
     }
 }
 
-/// Refuses a member whose directory has another id than before. Its first id is recorded before
-/// anything else from it is accepted. Versions without such ids send 0.
+/// Refuses a member whose directory id has changed. Its first id is recorded before anything else from it is accepted.
+/// Versions without such ids send 0.
 async fn check_directory_id(
     shared: &Arc<TransportState>,
     from: NodeId,
@@ -74,7 +75,7 @@ pub(super) fn shutdown_error() -> Status {
     Status::unavailable("this member is shutting down")
 }
 
-/// Sends a refusal to the sender. A new kind of refusal is also logged as a warning.
+/// Converts a refusal into a gRPC status. A new kind of refusal is also logged as a warning.
 pub(super) fn log_and_convert_refusal(
     shared: &TransportState,
     from: NodeId,
@@ -152,7 +153,7 @@ impl EnvelopeReader<'_> {
         }
         if self.sender.is_none() && self.shared.learn_address(from, &envelope.from_address) {
             let address = envelope.from_address;
-            // Before the message that may have to be answered there.
+            // This must precede the messages, whose replies go to that address.
             events.insert(0, PeerEvent::Learned { node: from, address });
         }
         self.sender = Some((from, format, envelope.directory));

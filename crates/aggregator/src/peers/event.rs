@@ -1,4 +1,4 @@
-//! The events for the owner of the node.
+//! Events from the peer transport to the owner: the thread that drives this aggregator's Raft node.
 
 use std::error::Error;
 
@@ -6,42 +6,40 @@ use multibeam_ledger::node::disk::{LogEntry, NodeId};
 use multibeam_ledger::node::envelope::ReceivedMessage;
 use tokio::sync::oneshot;
 
-/// The owner's answer to a step of an incoming state. An error ends the transfer and is logged here; the
-/// sender only learns that it failed. If the channel is dropped without an answer, the owner has stopped.
+/// The owner's answer to a step of an incoming snapshot. An error ends the transfer and is logged locally; the sender
+/// only learns that it failed. If the channel is dropped without an answer, the owner has stopped.
 pub type Reply = oneshot::Sender<Result<(), Box<dyn Error + Send + Sync>>>;
 
 /// An event for the owner of the node.
 ///
-/// An incoming state comes as [`PeerEvent::SnapshotHas`], any number of [`PeerEvent::Stage`], and then
-/// exactly one of [`PeerEvent::Install`] and [`PeerEvent::StageAborted`]. There is never more than one
-/// incoming state at a time. Each step waits for the answer to the previous one, which limits the use of
-/// memory.
+/// An incoming snapshot arrives as [`PeerEvent::SnapshotHas`], any number of [`PeerEvent::Stage`], and then either
+/// [`PeerEvent::Install`] or [`PeerEvent::StageAborted`]. Only one snapshot is received at a time. Each step waits for
+/// the answer to the previous one, which bounds memory use.
 #[derive(Debug)]
 pub enum PeerEvent {
-    /// For [`multibeam_ledger::node::io::Input::Message`].
+    /// A Raft message arrived; see [`multibeam_ledger::node::io::Input::Message`].
     Message(ReceivedMessage),
-    /// For [`multibeam_ledger::node::io::Input::Unreachable`]: what was sent to this member is lost. This
-    /// comes once for each failed attempt to reach it, and once when too much is waiting for it.
+    /// Messages to this member were lost; see [`multibeam_ledger::node::io::Input::Unreachable`]. Sent once for each
+    /// failed connection attempt, and once when its queue overflows.
     Unreachable(NodeId),
-    /// Another member knows this one with another directory. So this one has forgotten what was in it, and
-    /// must not continue.
+    /// Another member remembers a different data directory for this one. So this member has lost data, and must stop.
     Disowned {
         /// The other member.
         by: NodeId,
     },
-    /// For [`multibeam_ledger::node::io::Input::Reads`], when a member has connected.
+    /// A member connected and announced its command format; see [`multibeam_ledger::node::io::Input::Reads`].
     Reads {
         /// The member.
         node: NodeId,
         /// The newest format of commands that the member reads.
         format: u8,
     },
-    /// For [`multibeam_ledger::node::io::Input::SnapshotSent`]. A failure is reported only after a pause, so
-    /// that a member that cannot receive a state does not keep this one busy with making new ones.
+    /// A snapshot transfer ended; see [`multibeam_ledger::node::io::Input::SnapshotSent`]. A failure is reported after
+    /// a delay, so that a member that cannot receive snapshots does not keep this one busy encoding new ones.
     SnapshotSent {
-        /// The member that the state was for.
+        /// The recipient.
         to: NodeId,
-        /// Whether the member has received the whole state.
+        /// Whether the member received the whole snapshot.
         ok: bool,
     },
     /// A node that is not a member is reached at this address, and messages to it go there. The owner need
@@ -52,28 +50,28 @@ pub enum PeerEvent {
         /// The node's address.
         address: String,
     },
-    /// A state is about to come.
+    /// A snapshot is about to arrive, and its sender asks which entries this member already has.
     SnapshotHas {
         /// Receives the commit index: payloads up to it are not sent.
         reply: oneshot::Sender<u64>,
     },
-    /// Payloads of the incoming state, to be staged. Each comes once, in the order of the indices.
+    /// Payloads of the incoming snapshot, to be staged on disk. Each comes once, in index order.
     Stage {
         /// The entries.
         entries: Vec<LogEntry>,
         /// Answered when the entries are stored.
         reply: Reply,
     },
-    /// The whole incoming state has arrived, and its payloads are staged. For
-    /// [`multibeam_ledger::node::io::Input::Snapshot`]; the owner is now responsible for the staged payloads.
+    /// The whole snapshot has arrived; see [`multibeam_ledger::node::io::Input::Snapshot`]. The owner is now
+    /// responsible for its staged payloads.
     Install {
-        /// The message that announced the state.
+        /// The Raft message that announced the snapshot.
         message: ReceivedMessage,
-        /// The state.
+        /// The encoded ledger state.
         state: Vec<u8>,
-        /// Answered when the node has got it, whether or not it has accepted it.
+        /// Answered when the node has processed the snapshot, whether or not it accepted it.
         reply: Reply,
     },
-    /// The incoming state will not be completed, so what was staged is not needed.
+    /// The transfer failed, so the staged payloads can be dropped.
     StageAborted,
 }

@@ -1,4 +1,4 @@
-//! An incoming state.
+//! Receives a Raft snapshot from another aggregator, and passes it to the thread that owns the node.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -20,8 +20,8 @@ use super::shared::TransportState;
 
 pub(super) type ResponseSender = mpsc::Sender<Result<wire::InstallResponse, Status>>;
 
-/// Receives one state. This runs as a task of its own: when the connection breaks, the call's future is
-/// dropped, but the owner still has to be informed.
+/// Receives one snapshot. This runs as a separate task: when the connection breaks, the call's future is dropped, but
+/// the owner thread must still be informed.
 pub(super) async fn receive_snapshot(
     shared: Arc<TransportState>,
     peer: Option<Peer>,
@@ -31,7 +31,7 @@ pub(super) async fn receive_snapshot(
     let receiver = SnapshotReceiver { shared: &shared, peer, stream, answers: &answers };
     if let Err(status) = receiver.receive().await {
         tracing::info!(%status, "receiving a snapshot failed");
-        // Nobody listens if it was the connection that broke.
+        // This fails if the connection broke.
         let _ = answers.send(Err(status)).await;
     }
 }
@@ -80,7 +80,8 @@ impl SnapshotReceiver<'_> {
         Ok(())
     }
 
-    /// Receives everything and stages all payloads.
+    /// Tells the sender which entries this member already has, then receives all parts and stages their payloads on
+    /// disk.
     async fn receive_parts(
         &mut self,
         mut assembler: Assembler,
@@ -132,7 +133,7 @@ impl SnapshotReceiver<'_> {
     }
 
     async fn answer(&self, step: Answer) {
-        // Whether somebody listens shows when the next part is read.
+        // A broken connection is noticed when the next part is read.
         let _ = self.answers.send(Ok(wire::InstallResponse { step: Some(step) })).await;
     }
 }

@@ -1,4 +1,4 @@
-//! Another member, from the point of view of sending.
+//! The outgoing link to one other aggregator.
 
 use std::sync::Arc;
 
@@ -22,20 +22,20 @@ pub(super) struct Link {
 impl Link {
     pub(super) fn send(&self, events: &mpsc::Sender<PeerEvent>, message: Bytes) {
         if message.len() > MAX_RAFT_MESSAGE_BYTES {
-            // It would break the connection again and again. No entry is that large.
+            // Sending it would break the connection repeatedly. No valid entry is that large.
             let (bytes, limit) = (message.len(), MAX_RAFT_MESSAGE_BYTES);
             tracing::error!(peer = %self.to, bytes, most = limit, "a message is too large to be sent");
             return;
         }
         if self.queue.push(message) == PushOutcome::FirstDropped {
             tracing::debug!(peer = %self.to, "too much is waiting for a member: dropped a message");
-            // The sender may be the one that reads the events, so it must not wait. Without the event, raft
-            // asks the member again by itself.
+            // The calling thread may be the one that reads the events, so it must not block. If the event is lost, raft
+            // retries by itself.
             let _ = events.try_send(PeerEvent::Unreachable(self.to));
         }
     }
 
-    /// Messages that are waiting may still be sent, for a short time.
+    /// Closes the link. Queued messages may still be sent for a short time.
     pub(super) fn close(&self) {
         self.queue.close();
     }

@@ -1,4 +1,4 @@
-//! Messages that wait to be sent to one member.
+//! The queue of Raft messages to one other aggregator.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -8,8 +8,8 @@ use tokio::sync::{Notify, watch};
 
 use super::config::{MAX_ENVELOPE_BYTES, MAX_ENVELOPE_MESSAGES, PeerLimits};
 
-/// A bounded queue that never makes its writer wait: what does not fit is dropped. Raft sends missing
-/// messages again, and newer messages help a member that cannot keep up more.
+/// A bounded queue that never blocks its writer: a message that does not fit is dropped. Raft resends missing messages,
+/// and fresh ones are more useful to a lagging member.
 #[derive(Debug)]
 pub(super) struct Queue {
     limits: PeerLimits,
@@ -26,11 +26,10 @@ struct State {
     has_dropped: bool,
 }
 
-/// What happened to a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum PushOutcome {
     Queued,
-    /// The message was dropped, as the first one since messages were last taken.
+    /// The message was dropped, and no other was dropped since the last batch was taken.
     FirstDropped,
     Dropped,
 }
@@ -62,8 +61,8 @@ impl Queue {
         PushOutcome::Queued
     }
 
-    /// Waits for messages, and takes as many as fit into one envelope; `None` if the queue is closed and
-    /// empty. For a single reader. Nothing is lost when it stops waiting.
+    /// Waits for messages, and takes as many as fit into one envelope; `None` if the queue is closed and empty.
+    /// Supports a single reader, and is cancel-safe.
     pub(super) async fn next_batch(&self) -> Option<Vec<Bytes>> {
         loop {
             let taken = self.pop_batch();
@@ -101,7 +100,7 @@ impl Queue {
         state.has_dropped = false;
     }
 
-    /// Accepts nothing more. What is waiting can still be taken.
+    /// Rejects further messages. Queued ones can still be taken.
     pub(super) fn close(&self) {
         self.closed.send_replace(true);
         self.changed.notify_one();

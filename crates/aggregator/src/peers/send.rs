@@ -1,4 +1,4 @@
-//! The task that sends messages to one member.
+//! The task that sends Raft messages to one other aggregator, reconnecting as needed.
 
 use std::error::Error;
 use std::pin::pin;
@@ -29,7 +29,7 @@ enum ConnectionEnd {
     Failed(ConnectError),
 }
 
-/// Begins to send to a member.
+/// Starts the sending task for a member.
 pub(super) fn start_link(shared: &Arc<TransportState>, to: NodeId, address: String) -> Link {
     let queue = Arc::new(Queue::new(shared.config.limits));
     let sender = PeerSender {
@@ -59,8 +59,8 @@ impl PeerSender {
         }
     }
 
-    /// Ends a while after the queue was closed. The last messages may matter: that another member should
-    /// lead, or that this one was removed.
+    /// Completes once the queue has been closed for the grace period (`timing.farewell`). The last messages may matter:
+    /// they can transfer leadership, or announce a member's removal.
     async fn close_after_grace_period(&self) {
         tokio::select! {
             () = self.queue.closed() => {}
@@ -141,11 +141,13 @@ impl PeerSender {
             };
         }
         drop(envelopes);
-        // Whether it arrives does not matter any more.
+        // The link is closing, so the result does not matter.
         let _ = call.await;
         ConnectionEnd::Closed
     }
 
+    /// Wraps messages for sending. The envelope includes both members' data directory ids (from `acquaintances`), which
+    /// reveal a member that has lost its data.
     fn envelope(&self, messages: Vec<Bytes>) -> wire::Envelope {
         let config = &self.shared.config;
         wire::Envelope {
@@ -170,7 +172,7 @@ fn stream_failure(
     })
 }
 
-/// Whether a member says that it knows this one with another directory.
+/// Whether the peer reports that this member's data directory was replaced.
 fn is_directory_mismatch(error: &(dyn Error + Send + Sync + 'static)) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
     status.is_some_and(|status| status.metadata().contains_key(multibeam_proto::DISOWNED))

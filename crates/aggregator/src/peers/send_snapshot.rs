@@ -1,4 +1,4 @@
-//! An outgoing state.
+//! Sends a Raft snapshot (the ledger state and its payloads) to an aggregator that lags too far behind.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -30,18 +30,17 @@ const MAX_BUFFERED_PARTS: usize = 2;
 /// The log of this member, for the thread that reads it.
 type Log = Arc<dyn ReadLog + Send + Sync>;
 
-/// Encodes a state.
 type EncodeSnapshot = Box<dyn FnOnce() -> OutgoingState + Send>;
 
-/// What a member needs.
+/// The inputs of a snapshot transfer.
 pub(super) struct SnapshotSource {
     /// Encodes the state, which takes long if there are many reports.
     pub(super) encode: EncodeSnapshot,
-    /// Has the payloads.
+    /// The log, from which the payloads are read.
     pub(super) log: Log,
 }
 
-/// Sends one state and reports the result to the owner.
+/// Sends one snapshot, and reports the result to the thread that owns the node.
 pub(super) async fn send_snapshot(
     shared: Arc<TransportState>,
     to: NodeId,
@@ -69,7 +68,7 @@ pub(super) async fn send_snapshot(
     let _ = shared.events.send(PeerEvent::SnapshotSent { to, ok }).await;
 }
 
-/// Counts a failure to send a state to a member. Returns how often that had failed before.
+/// Counts a failed transfer to a member. Returns the number of consecutive failures before it.
 fn record_failure(shared: &TransportState, to: NodeId) -> u32 {
     let mut table = shared.lock_peer_table();
     let failures = table.snapshot_failures.entry(to).or_default();
@@ -87,7 +86,7 @@ async fn transfer(
         encoded = encode_in_background(shared, encode) => encoded?,
         () = shared.spawner.drain().requested() => return Err(shutdown_error()),
     };
-    // A connection of its own, so that messages do not wait behind the state.
+    // Use a separate connection, so that Raft messages do not queue behind the snapshot.
     let channel = shared.connect(address).await?;
     let client = RaftClient::new(channel).max_encoding_message_size(MAX_WIRE_BYTES);
     let (parts, outgoing) = mpsc::channel(MAX_BUFFERED_PARTS);
@@ -100,7 +99,7 @@ async fn transfer(
         receiver_index,
         parts_sent: parts_sent.clone(),
     };
-    // Dropped with this future, at the latest.
+    // Dropping the guard cancels the producer, also if this future is dropped.
     let (cancel_guard, cancelled) = oneshot::channel::<()>();
     let producing = tokio::task::spawn_blocking(move || producer.run(&parts, cancelled));
     let call = InstallCall { shared, parts_sent: &parts_sent };
@@ -118,7 +117,7 @@ async fn transfer(
     }
 }
 
-/// Encodes a state, after the previous one is done.
+/// Encodes a snapshot in the background, one at a time.
 async fn encode_in_background(
     shared: &TransportState,
     encode: EncodeSnapshot,
@@ -131,11 +130,12 @@ async fn encode_in_background(
     Ok(encoding.await?.0)
 }
 
-/// The part that runs where blocking is allowed.
+/// Produces the snapshot's parts on a blocking thread.
 struct PartProducer {
     config: PeerConfig,
     state: OutgoingState,
     log: Log,
+    /// Yields the last log index that the receiver already has.
     receiver_index: oneshot::Receiver<u64>,
     parts_sent: Arc<AtomicU64>,
 }
@@ -148,8 +148,8 @@ impl PartProducer {
         parts: &mpsc::Sender<wire::InstallRequest>,
         mut cancelled: oneshot::Receiver<()>,
     ) -> Result<(), SplitError> {
-        // If the call is dropped and the other side does not read, the transport keeps the stream of the
-        // request for as long as it likes. This thread must not hang because of that.
+        // If the receiver stops reading, the transport may keep the request stream open indefinitely, even after the
+        // call is dropped. So each send also watches for cancellation.
         let mut send = async |part| {
             tokio::select! {
                 sent = parts.send(part) => sent.map_err(|_| SplitError::Cancelled),
@@ -187,7 +187,7 @@ impl InstallCall<'_> {
         let call = timeout(stall_timeout, client.install(ReceiverStream::new(outgoing)));
         let mut answers = call.await.map_err(|_| stall_error())??.into_inner();
         match self.answer(&mut answers).await? {
-            // This fails if the thread could not make the header, and then the thread knows why.
+            // This fails only if the producer has exited, which reports its own error.
             Step::Has(index) => drop(index_tx.send(index)),
             Step::Done(_) => return Err("the member answered before it was asked".into()),
         }

@@ -1,4 +1,4 @@
-//! What the parts of the transport share.
+//! State shared by the tasks of the transport between aggregators.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -16,17 +16,17 @@ use super::connect::{Connect, ConnectError};
 use super::event::PeerEvent;
 use super::link::Link;
 
-/// How many senders that are not members can have their address remembered, and how many senders can have a
-/// stream: more than any group needs, and few enough that nobody can fill up the memory.
+/// The limit on remembered addresses of non-members, on incoming streams, and on logged refusals. It is more than any
+/// group needs, and bounds memory use.
 const MAX_TRACKED_SENDERS: usize = 64;
 
 pub(super) struct TransportState {
     pub(super) config: PeerConfig,
     pub(super) events: mpsc::Sender<PeerEvent>,
     pub(super) spawner: Spawner,
-    /// Held while a state is being received, so that there is only one.
+    /// Held while a snapshot is being received, so that there is only one at a time.
     pub(super) snapshot_receive_slot: Arc<Semaphore>,
-    /// Held while a state is being encoded: that thread continues even if nobody needs the state any more.
+    /// Held while a snapshot is being encoded, which continues even if its transfer is cancelled.
     pub(super) snapshot_encode_slot: Arc<Semaphore>,
     connect: Arc<dyn Connect>,
     runtime: Handle,
@@ -38,17 +38,18 @@ pub(super) struct TransportState {
 #[derive(Default)]
 pub(super) struct PeerTable {
     pub(super) members: BTreeMap<NodeId, String>,
+    /// The addresses of non-members that have contacted this member.
     pub(super) non_member_addresses: BTreeMap<NodeId, String>,
     pub(super) links: BTreeMap<NodeId, Link>,
     pub(super) snapshot_tasks: BTreeMap<NodeId, Task>,
-    /// How many transfers of a state to a member have failed in a row.
+    /// The number of consecutive failed snapshot transfers to each member.
     pub(super) snapshot_failures: BTreeMap<NodeId, u32>,
 }
 
 /// The nodes that send to this member.
 #[derive(Default)]
 struct IncomingStreams {
-    /// Ends the stream when it is dropped.
+    /// Each node's newest stream: its number, and a sender that ends the stream when dropped.
     streams: BTreeMap<NodeId, (u64, oneshot::Sender<()>)>,
     next_number: u64,
     /// The refusals that were already logged as a warning.

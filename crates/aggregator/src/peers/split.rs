@@ -1,4 +1,4 @@
-//! Cuts a state into its parts.
+//! Splits an outgoing Raft snapshot and its payloads into parts that fit into gRPC messages.
 
 use std::error::Error;
 
@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use super::config::{ENTRY_OVERHEAD, MAX_PART_BYTES, PeerConfig};
 use super::sum::Sum;
 
-/// A state could not be cut.
+/// A snapshot could not be split.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SplitError {
     /// The log could not be read.
@@ -22,15 +22,15 @@ pub(super) enum SplitError {
         #[source]
         source: Box<dyn Error + Send + Sync>,
     },
-    /// The entry's run has expired since the state was made. The next state does not refer to it.
+    /// The entry's run has expired since the snapshot was taken. The next snapshot will not refer to it.
     #[error("entry {index} is no longer there")]
     EntryExpired { index: u64 },
-    /// The sender needs no more parts.
+    /// The transfer was abandoned.
     #[error("the transfer of the snapshot is no longer needed")]
     Cancelled,
 }
 
-/// Cuts one state. Reads the disk, so call it where blocking is allowed.
+/// Splits one snapshot. Reads the disk, so use it where blocking is allowed.
 pub(super) struct SnapshotSplitter<F> {
     sum: Sum,
     emit: F,
@@ -49,7 +49,6 @@ impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<
         (self.emit)(wire::InstallRequest { part: Some(part), sum })
     }
 
-    /// The first part.
     pub(super) fn emit_header(
         &mut self,
         config: &PeerConfig,
@@ -66,8 +65,8 @@ impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<
         }))
     }
 
-    /// The other parts, for a receiver that has the entries up to `receiver_index`. Only one entry at a time is in
-    /// memory, and what `give` keeps.
+    /// Emits all parts after the header, skipping the entries up to `receiver_index`, which the receiver has. Only one
+    /// entry is read into memory at a time.
     pub(super) fn emit_body(
         &mut self,
         state: &OutgoingState,
@@ -92,7 +91,7 @@ impl<F: FnMut(wire::InstallRequest) -> Result<(), SplitError>> SnapshotSplitter<
     }
 }
 
-/// Parts of entries that are collected until there are enough.
+/// Collects pieces of entries until they fill a message.
 #[derive(Default)]
 struct EntryBuffer {
     ready: Vec<wire::EntryPart>,

@@ -1,4 +1,4 @@
-//! The running checksum over the parts of a state.
+//! The running checksum over the parts of a Raft snapshot transfer.
 
 use multibeam_proto::aggregator::v1::install_request::Part;
 use sha2::{Digest, Sha256};

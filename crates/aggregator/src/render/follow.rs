@@ -1,5 +1,5 @@
-//! The log of a run as it grows: a block of lines for each spec, as soon as its report counts. So nothing is shown
-//! that could still become void.
+//! Renders a run's live log: a block of lines for each spec, as soon as its report is final. Reports that could still
+//! be discarded are not shown.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ use super::incidents::cluster_name;
 use super::{FileError, PayloadError, parse_run_spec, read_payload, read_stored_catalog};
 use crate::handle::Handle;
 
-/// The position of a reader of the log.
+/// Tracks how much of a run's log a client has received.
 #[derive(Debug)]
 pub struct Follower {
     ledger: Handle,
@@ -22,7 +22,7 @@ pub struct Follower {
     targets: Vec<TargetId>,
     spec_name_filter: Option<String>,
     sent: BTreeSet<PayloadRef>,
-    /// The specs of each target that `spec` means.
+    /// For each target, the specs that match `spec_name_filter`.
     matching_specs: BTreeMap<TargetId, BTreeSet<SpecId>>,
     catalogs: BTreeMap<TargetId, Catalog>,
 }
@@ -30,7 +30,7 @@ pub struct Follower {
 // === impl Follower ===
 
 impl Follower {
-    /// Follows one target or all, and only the specs that the name `spec` means, if that is set.
+    /// Follows one target, or all. If `spec` is set, only specs that match this name are shown.
     ///
     /// # Errors
     /// If there is no such run or target.
@@ -59,8 +59,7 @@ impl Follower {
         })
     }
 
-    /// Passes the next lines to `emit`, one spec at a time, until it returns `false`. Returns whether the log
-    /// has ended.
+    /// Passes new lines to `emit`, one spec at a time, until it returns `false`. Returns whether the log has ended.
     ///
     /// # Errors
     /// If something stored cannot be read.
@@ -89,8 +88,8 @@ impl Follower {
         Ok(record.ended.is_some() || self.targets.iter().all(has_ended))
     }
 
-    /// Reports that count and were not shown yet, in the order in which they came. In a target with several clusters,
-    /// a failure comes with its cluster.
+    /// The final reports that were not shown yet, in arrival order. If the target has several clusters, each failure
+    /// comes with its cluster.
     fn new_reports(
         &self,
         record: &RunRecord,
@@ -103,7 +102,7 @@ impl Follower {
                 spec.targets.get(target.0 as usize).is_some_and(|entry| entry.clusters.len() > 1);
             for group in target_record.groups.values() {
                 let mut reports = group.best_reports();
-                // Until the end, another cluster may run what one has skipped.
+                // Until the target ends, another cluster may still run a skipped spec.
                 reports.retain(|_, (_, entry)| {
                     !is_multi_cluster || target_record.end.is_some() || !entry.is_self_skip()
                 });
@@ -165,7 +164,7 @@ impl Follower {
     }
 }
 
-/// The lines of the spec with this text in the target with this name.
+/// Formats the log lines of one spec.
 #[must_use]
 pub fn log_lines(target_name: &str, text: &str, report: &SpecReport) -> Vec<String> {
     let seconds = report.run_time as f64 / 1e9;

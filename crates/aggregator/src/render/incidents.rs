@@ -1,4 +1,4 @@
-//! What `run.json` reports although nothing ended because of it.
+//! Converts a run's incidents (non-fatal problems) into entries of `run.json`.
 
 use multibeam_model::incident::{Incident, OutputCut};
 use multibeam_model::record::RunRecord;
@@ -24,7 +24,7 @@ pub(super) fn refused_workers(
     refused.collect()
 }
 
-/// The output of a target's processes that was not kept.
+/// The processes of a target whose output was truncated.
 pub(super) fn truncated_outputs(
     incidents: &[Incident],
     record: &RunRecord,
@@ -50,7 +50,7 @@ pub(super) fn truncated_outputs(
     cut.collect()
 }
 
-/// Why a spec failed, if it was interrupted because of its limit.
+/// The failure cause of a spec, if it was interrupted by its timeout.
 pub(super) fn timeout_cause(
     incidents: &[Incident],
     attempt: AttemptId,

@@ -1,4 +1,4 @@
-//! Suite processes that failed although nothing that they reported has failed.
+//! Lists, for `run.json`, the suite processes that failed outside of any spec or suite node.
 
 use multibeam_ginkgo::report::{FailedProcess, SpecReport};
 use multibeam_model::TargetId;
@@ -11,7 +11,8 @@ use super::incidents::cluster_name;
 use super::{PayloadError, read_payload};
 use crate::handle::Handle;
 
-/// The failed processes of a target, by session and number.
+/// The failed processes of a target. The ledger stores each such failure as a suite node with the ordinal
+/// `SuiteNode::END`.
 pub(super) fn failed_processes(
     ledger: &Handle,
     record: &RunRecord,

@@ -1,4 +1,4 @@
-//! The summary of a run, out of its record.
+//! Builds `run.json`, a run's summary, from its record in the ledger.
 
 use std::time::Duration;
 
@@ -27,10 +27,10 @@ use super::suite::go_time;
 use super::{FileError, read_stored_catalog};
 use crate::handle::Handle;
 
-/// Sums a run up. Reads its catalogs, and no report but those of failed processes.
+/// Summarizes a run. From disk, it reads only the catalogs (lists of specs) and the reports of failed processes.
 ///
 /// # Errors
-/// When one of these cannot be read.
+/// If a catalog or report cannot be read.
 pub(super) fn summarize_run(
     ledger: &Handle,
     record: &RunRecord,
@@ -107,7 +107,7 @@ pub(super) fn summarize_run(
     })
 }
 
-/// What was expected of a target, and what came of it.
+/// A target's forecast and actual duration. The actual one is omitted if the run was resumed in between.
 fn planned_json(planned: InitialForecast, record: &RunRecord, id: TargetId) -> PlannedJson {
     let target = record.targets.get(&id);
     let started = target.and_then(|target| target.catalog.as_ref()).map(|catalog| catalog.at);
@@ -164,7 +164,7 @@ fn summarize_target(
             catalog_digest: stored_catalog.digest.clone(),
             version: catalog.suite_version.clone(),
             ginkgo: catalog.ginkgo.to_string(),
-            // Workers of earlier versions do not redact them.
+            // Workers of earlier versions do not redact the arguments.
             arguments: redact_arguments(&catalog.arguments),
             environment: target.suite.env.keys().cloned().collect(),
         }),

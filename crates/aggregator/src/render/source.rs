@@ -1,5 +1,5 @@
-//! A target's report in the form that the renderers need: headers in memory, and one report at a time from
-//! the ledger. This is the only place that knows both the numbering of the ledger and that of the catalog.
+//! Provides a target's merged report to the renderers. Spec summaries stay in memory, and full spec reports are loaded
+//! from the ledger one at a time.
 
 pub(super) mod feed;
 
@@ -24,6 +24,7 @@ use crate::handle::Handle;
 #[derive(Debug)]
 pub struct TargetReport {
     ledger: Handle,
+    /// The result of discovering the suite: its catalog (list of specs) and its dry run.
     discovery: Admission,
     suite: SuiteHeader,
     entries: Vec<(SpecSummary, Origin)>,
@@ -143,7 +144,6 @@ impl TargetReport {
         }
     }
 
-    /// The dry run's report of a spec.
     fn dry_run_report(&self, spec: CatalogIndex) -> &[u8] {
         &self.discovery.dry_run.specs[spec.0 as usize].raw
     }
@@ -183,7 +183,7 @@ fn interrupted_substitute(cause: &LossCause, process: u32, end: GoTime) -> Subst
     Substitute {
         state: SpecState::Interrupted,
         message: format!("interrupted: {cause}"),
-        // When it began is not known. Without an end, it would be at the top of the log.
+        // The start time is unknown. A zero time would put the spec at the top of the log.
         start_time: end,
         end_time: end,
         parallel_process: i64::from(process),

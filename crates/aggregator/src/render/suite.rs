@@ -1,4 +1,4 @@
-//! The suite's part of a merged report.
+//! Builds the suite-level header of a target's merged Ginkgo report.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::FileError;
 
-/// What the dry run says about the suite, with what only the run knows.
+/// Takes the header from the suite's dry run, and fills in the real run's outcome, times, and configuration.
 pub(super) fn build_suite_header(
     record: &RunRecord,
     spec: &RunSpec,
@@ -64,7 +64,8 @@ fn config(
     }
 }
 
-/// The most processes that worked at the same time: for each cluster the most that one session had, added up.
+/// The peak number of concurrent processes: the size of each cluster's largest session (Ginkgo run), summed over
+/// clusters.
 fn parallel_total(record: &RunRecord, target: TargetId) -> i64 {
     let mut sessions: BTreeMap<_, BTreeSet<ProcessNumber>> = BTreeMap::new();
     for (&id, session) in record.sessions.iter().filter(|(_, s)| s.target == target) {

@@ -1,4 +1,5 @@
-//! The skips that count although a cluster of their target has no result for them.
+//! Counts unchecked skips: specs that skipped themselves on one cluster and have no result from another cluster of
+//! their target.
 
 use std::collections::BTreeMap;
 

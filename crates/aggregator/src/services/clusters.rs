@@ -1,4 +1,5 @@
-//! Which cluster a worker's report is from: its certificate names the only one that it may report for.
+//! Finds the cluster that a worker's report belongs to, for authorization: a worker may only report for the cluster in
+//! its certificate.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -24,7 +25,7 @@ pub(super) fn cluster_of(record: &RunRecord, change: &Change) -> Option<ClusterI
     record.sessions.get(&session).map(|session| session.cluster)
 }
 
-/// The names of the clusters of each run. They are read only once, because every report needs one.
+/// Caches the cluster names of each run, because every report needs one.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ClusterNameCache {
     by_run: Arc<Mutex<BTreeMap<RunId, Vec<String>>>>,
@@ -35,13 +36,12 @@ impl ClusterNameCache {
         self.by_run.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether a run's names are known.
     pub(super) fn contains(&self, run: &RunId) -> bool {
         self.lock().contains_key(run)
     }
 
-    /// The name of a run's cluster. `spec` is the run's spec, which is needed if its names are not known. If
-    /// it cannot be read, there are no names.
+    /// The name of a run's cluster. `spec` is the run's configuration, which is needed if the run is not cached. If it
+    /// cannot be parsed, there are no names.
     pub(super) fn name(
         &self,
         run: &RunId,

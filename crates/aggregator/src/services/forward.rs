@@ -1,7 +1,7 @@
-//! Passes calls on to the leader.
+//! Forwards gRPC calls to the Raft leader.
 //!
-//! A client may call any member. If that is not the leader, it passes the call on, once, and says in its
-//! response where the leader is, so that the client can go there next time.
+//! A client may call any aggregator. A follower forwards the call once, and adds the leader's address to the response,
+//! so that the client can go there next time.
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -20,10 +20,10 @@ use super::ledger_error_to_status;
 use crate::error::{Leader, LedgerError};
 use crate::handle::Handle;
 
-/// Set by a member on a call that it passes on, so that nobody passes it on again.
+/// The metadata key that marks a forwarded call, so that it is not forwarded again.
 const FORWARDED: &str = "multibeam-forwarded";
 
-/// In responses: the address of the leader.
+/// The response metadata key for the leader's address.
 pub const LEADER: &str = "multibeam-leader";
 
 /// Opens a channel to a member by its address. It need not be connected yet.
@@ -32,7 +32,7 @@ pub type Connect = Arc<dyn Fn(&str) -> Result<Channel, Status> + Send + Sync>;
 /// How often to check whether the member that has to answer a call is still the leader.
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Passes calls on.
+/// Forwards calls to the leader, with one cached channel per address.
 #[derive(Clone)]
 pub struct Forward {
     connect: Connect,
@@ -42,7 +42,7 @@ pub struct Forward {
 // === impl Forward ===
 
 impl Forward {
-    /// Passes calls on over these channels.
+    /// Creates a forwarder that opens channels with `connect`.
     #[must_use]
     pub fn new(connect: Connect) -> Self {
         Self { connect, channels: Arc::default() }
@@ -75,10 +75,9 @@ impl fmt::Debug for Forward {
     }
 }
 
-/// Answers a call here if this member is the leader, and otherwise lets the leader answer it. A call from
-/// another member is not passed on again: two members that think that the other one leads would send it back
-/// and forth. There is no waiting for a leader that was replaced: if it was cut off, it never answers, and
-/// the connection to it breaks only later. It is safe to ask again.
+/// Handles a call locally if this member is the leader, and otherwise forwards it. A forwarded call is not forwarded
+/// again, or two members that consider each other the leader would loop. If the leader is replaced meanwhile, the call
+/// fails at once, because a partitioned leader never answers and its connection breaks only later. Retrying is safe.
 pub(super) async fn handle_or_forward<T: Clone, R>(
     (ledger, forward): (&Handle, Option<&Forward>),
     request: Request<T>,
@@ -108,9 +107,8 @@ pub(super) async fn handle_or_forward<T: Clone, R>(
     }
 }
 
-/// Turns a failure on the way to the leader into one that the caller can use. Errors of the transport have a
-/// cause, which shows a client that a retry may help. Causes are not sent to the client, so the code has to
-/// say it.
+/// Maps retryable transport errors to `Unavailable`. Otherwise the client could not tell that they are retryable,
+/// because their source error is not sent over gRPC.
 fn forwarding_error(status: Status) -> Status {
     match (status.source(), status.recovery()) {
         (Some(_), Recovery::Retry) => Status::unavailable(format!(
@@ -128,7 +126,7 @@ async fn leadership_lost(is_leader: impl Fn() -> bool) {
     }
 }
 
-/// The call as it is passed on: with its trace context, and marked.
+/// Builds the request to forward, with the original trace context and the [`FORWARDED`] marker.
 fn forwarded_request<T>(metadata: &MetadataMap, message: T) -> Request<T> {
     let mut request = Request::new(message);
     for key in ["traceparent", "tracestate"] {
@@ -140,7 +138,6 @@ fn forwarded_request<T>(metadata: &MetadataMap, message: T) -> Request<T> {
     request
 }
 
-/// Adds the address of the leader to a response.
 pub(super) fn add_leader_address(metadata: &mut MetadataMap, leader: &Leader) {
     if let Ok(address) = leader.address.parse::<MetadataValue<Ascii>>() {
         metadata.insert(LEADER, address);
@@ -175,7 +172,7 @@ mod tests {
         assert_eq!(broken.code(), Code::Unknown);
         let told = forwarding_error(broken);
         assert_eq!((told.code(), told.recovery()), (Code::Unavailable, Recovery::Retry));
-        // What the leader itself says is not changed.
+        // The leader's own errors are not changed.
         for said in [Status::unknown("a bug"), Status::invalid_argument("no")] {
             assert_eq!(forwarding_error(said.clone()).code(), said.code());
         }

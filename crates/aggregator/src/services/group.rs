@@ -1,4 +1,4 @@
-//! The group of aggregators over gRPC.
+//! The gRPC service that lists, adds, and removes members of the aggregators' Raft group.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::error::LedgerError;
 use crate::handle::Handle;
 use crate::store::PeerIdentities;
 
-/// Serves the group.
+/// The gRPC service for group membership.
 #[derive(Clone, Debug)]
 pub struct GroupService {
     ledger: Handle,
@@ -25,13 +25,13 @@ pub struct GroupService {
 // === impl GroupService ===
 
 impl GroupService {
-    /// Serves the group of this member, which knows the directories of the others.
+    /// Creates the service. `identities` is used to recognize the ids of removed members.
     #[must_use]
     pub fn new(ledger: Handle, forward: Option<Forward>, identities: Arc<PeerIdentities>) -> Self {
         Self { ledger, forward, identities }
     }
 
-    /// Whether a number belonged to a member that was removed, as far as this leader has met it.
+    /// Whether this leader knows `id` as the id of a removed member.
     fn is_retired_id(&self, id: NodeId) -> bool {
         let status = self.ledger.status();
         status.leader == Some(status.id)

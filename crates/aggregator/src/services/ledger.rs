@@ -1,4 +1,4 @@
-//! The ledger over gRPC.
+//! The gRPC service through which coordinators and workers read and write the ledger.
 
 use std::sync::Arc;
 
@@ -29,26 +29,26 @@ pub struct LedgerService {
     ledger: Handle,
     forward: Option<Forward>,
     clusters: ClusterNameCache,
-    /// Whether the ledger stores what `SynchronizedBeforeSuite` returns, which often has credentials. Only a takeover
-    /// reads that from the ledger: a resume begins new sessions.
+    /// Whether the ledger stores the data that `SynchronizedBeforeSuite` returns, which often has credentials. Only a
+    /// takeover reads it from the ledger: a resume starts new sessions.
     keeps_suite_data: bool,
 }
 
 // === impl LedgerService ===
 
 impl LedgerService {
-    /// Serves this ledger; `forward` leads to the other members.
+    /// Serves this ledger. `forward` passes calls to the leader, if the group has other members.
     #[must_use]
     pub fn new(ledger: Handle, forward: Option<Forward>) -> Self {
         Self { ledger, forward, clusters: ClusterNameCache::default(), keeps_suite_data: true }
     }
 
-    /// Serves a ledger whose coordinator ends with it, so that nobody takes over.
+    /// Serves a ledger that exits together with its coordinator, so that no takeover is possible.
     pub(super) fn embedded(ledger: Handle) -> Self {
         Self { keeps_suite_data: false, ..Self::new(ledger, None) }
     }
 
-    /// A command and its encoding, as they are stored.
+    /// Returns a command and its encoding for the log, without suite data unless that is kept.
     fn storable_entry(&self, mut command: Command, bytes: Bytes) -> (Command, Bytes) {
         if !self.keeps_suite_data
             && let Command::Run { change: Change::Fact { fact, .. }, .. } = &mut command
@@ -78,7 +78,7 @@ impl LedgerService {
         self.ledger.submit(entries).await.map(encode_replies)
     }
 
-    /// Makes sure that the next read is up to date, unless stale data is good enough. Responses then say so.
+    /// Makes sure that the next read is up to date, unless the caller accepts `stale` data.
     async fn ensure_current(&self, stale: bool) -> Result<(), Status> {
         if stale {
             return Ok(());
@@ -86,8 +86,8 @@ impl LedgerService {
         self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))
     }
 
-    /// Whether a worker may send this: only specs, suite nodes, and facts, and only those of its own cluster.
-    /// What the ledger does not know is left to the ledger to refuse.
+    /// Checks that a worker sends only spec reports, suite node reports, and facts (such as the `BeforeSuite` result),
+    /// and only for its own cluster. Unknown attempts and sessions pass here, because the ledger refuses them later.
     fn authorize_report(&self, peer: Option<&Peer>, command: &Command) -> Result<(), LedgerError> {
         let Command::Run {
             run,
@@ -263,7 +263,6 @@ fn encode_replies(replies: Vec<Reply>) -> Vec<Bytes> {
     replies.iter().map(|reply| reply.encode().into()).collect()
 }
 
-/// Bytes as a stream.
 fn in_chunks(bytes: Vec<u8>) -> futures::stream::BoxStream<'static, Result<wire::Chunk, Status>> {
     let chunks = multibeam_proto::chunks(bytes.into()).map(|data| Ok(chunk(data)));
     Box::pin(futures::stream::iter(chunks))
@@ -278,10 +277,10 @@ fn with_stale_flag<T>(answer: T, stale: bool) -> Response<T> {
     response
 }
 
-/// Sent with a report that another member passes on: the cluster that the worker's certificate names.
+/// The metadata key of a forwarded report, for the cluster name in the worker's certificate.
 const CLUSTER_KEY: &str = "multibeam-cluster-bin";
 
-/// Who a report comes from: the caller, or the worker for which another member passes it on.
+/// The original sender of a report: the caller, or the worker on whose behalf another member forwards it.
 fn original_sender(peer: Option<&Peer>, metadata: &MetadataMap) -> Option<Peer> {
     match peer {
         Some(Peer::Certified(identity)) if identity.role == Role::Aggregator => {
@@ -301,7 +300,7 @@ fn cluster_name(peer: &Peer) -> Option<String> {
     }
 }
 
-/// What a coordinator may propose. The other commands are reserved for the leader.
+/// Checks that a coordinator may propose a command. Some are reserved for the leader.
 fn authorize_proposal(command: &Command) -> Result<(), LedgerError> {
     match command {
         Command::Witness { .. } | Command::Raise { .. } | Command::Expire { .. } => {

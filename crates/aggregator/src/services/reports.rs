@@ -1,6 +1,7 @@
-//! The reports of a whole target, for the `ReportAfterSuite` nodes of one of its sessions.
+//! Serves a whole target's spec reports to the `ReportAfterSuite` nodes of one session (one Ginkgo run on one cluster).
 //!
-//! A session that waits here holds its cluster. So it waits only for sessions that cannot be waiting for it.
+//! A session may wait here for the others to finish, but it holds its cluster meanwhile. So it waits only for sessions
+//! that cannot be waiting for it.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -23,10 +24,11 @@ use super::{MAX_BUFFERED_CHUNKS, file_error_to_status, ledger_error_to_status};
 use crate::handle::Handle;
 use crate::render::{parse_run_spec, read_payload, read_stored_catalog};
 
-/// How often a waiting session looks at the others.
+/// How often a waiting session checks the other sessions.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// How often in a row it may find that specs are left and nobody runs them. They may need its cluster.
+/// A session stops waiting after this many consecutive polls in which specs are left but none is running. Those specs
+/// may need the waiting session's cluster.
 const MAX_IDLE_POLLS: u32 = 50;
 
 type Sender = mpsc::Sender<Result<ReadResponse, Status>>;
@@ -114,7 +116,7 @@ async fn wait_and_send_reports(
     sent.await.map_err(|error| Status::internal(error.to_string()))?
 }
 
-/// A session that asks, and its run at one moment.
+/// The session that requests reports, with a snapshot of its run's record.
 struct RequestingSession {
     record: Arc<RunRecord>,
     id: SessionId,
@@ -154,8 +156,9 @@ impl RequestingSession {
         })
     }
 
-    /// Whether a group needs no other session. The last report of the own one may be on its way. A skip that waits for
-    /// another cluster counts until it runs there, because that may be the cluster of this session.
+    /// Whether there is no need to wait for a spec group. A group that is running in this session counts as done,
+    /// because its last report may be in transit. A skipped group that awaits a retry also counts as done, because the
+    /// retry may need this session's cluster.
     fn is_done(&self, group: GroupId) -> bool {
         self.record.group(self.session().target, group).is_some_and(|group| match group.live() {
             Some(live) => live.process.session == self.id,
@@ -197,12 +200,12 @@ impl RequestingSession {
             .any(|(id, attempt)| id.target == self.session().target && attempt.has_failed())
     }
 
-    /// The reports that count, without those of the `known_processes` processes, in the order in which they came.
+    /// The final reports in arrival order, except those from `known_processes`, which the caller already has.
     fn reports(&self, known_processes: &[String]) -> Vec<PayloadRef> {
         let target = self.record.targets.get(&self.session().target);
         let is_known = |process: ProcessId| known_processes.contains(&process.to_string());
         let specs = target.iter().flat_map(|target| target.groups.values()).flat_map(|group| {
-            // A known process has its own reports. Another one is only added if it says more.
+            // If the caller already has a report of a spec, another one is added only if it takes precedence.
             let existing = group.attempts.iter().filter(|attempt| is_known(attempt.process));
             let existing = Vec::from_iter(existing.flat_map(|attempt| attempt.received.values()));
             let best = group.best_reports().into_values();

@@ -1,4 +1,4 @@
-//! Files over gRPC. A blocking thread renders them, and waits for slow readers.
+//! Serves result files and live logs over gRPC. A blocking thread renders them, and waits for slow readers.
 
 use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use super::{MAX_BUFFERED_CHUNKS, chunk, file_error_to_status, ledger_error_to_st
 use crate::handle::Handle;
 use crate::render::{Follower, render};
 
-/// Bytes of lines in one message of a followed log, roughly.
+/// The approximate size limit of one message of a followed log.
 const MAX_LOG_MESSAGE_BYTES: usize = 256 << 10;
 
-/// Serves files.
+/// The gRPC service for result files and live logs.
 #[derive(Clone, Debug)]
 pub struct ResultsService {
     ledger: Handle,
@@ -49,7 +49,7 @@ impl Results for ResultsService {
         self.ledger.wait_until_current().await.map_err(|error| ledger_error_to_status(&error))?;
         let (chunks, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
         let ledger = self.ledger.clone();
-        // Not joined: it ends with the file, or when nobody reads the stream any more.
+        // Not joined: the task ends with the file, or when the client disconnects.
         tokio::task::spawn_blocking(move || {
             let out = ChunkWriter { chunks: chunks.clone() };
             let mut out = BufWriter::with_capacity(multibeam_proto::CHUNK_BYTES, out);
@@ -57,7 +57,7 @@ impl Results for ResultsService {
             let result = match rendered {
                 Ok(()) => out.flush().map_err(|_| Status::cancelled("nobody reads")),
                 Err(error) => {
-                    // What is buffered is useless without the rest.
+                    // Discard the buffer, which is useless without the rest.
                     drop(out.into_parts());
                     Err(file_error_to_status(&error))
                 }
@@ -80,7 +80,7 @@ impl Results for ResultsService {
         let follower = Follower::new(&self.ledger, &RunId(run), target.map(TargetId), spec);
         let follower = follower.map_err(|error| file_error_to_status(&error))?;
         let (lines, stream) = mpsc::channel(MAX_BUFFERED_CHUNKS);
-        // It ends with the log, with the ledger, or when nobody reads any more.
+        // The task ends with the log, with the ledger, or when the client disconnects.
         self.followers
             .spawner()
             .spawn("follower", follow(self.ledger.clone(), follower, until_now, lines));

@@ -1,4 +1,4 @@
-//! Backups: writes everything in a directory as one stream, and restores it.
+//! Backs up an aggregator's data directory as one stream, and restores it.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -17,11 +17,11 @@ use super::engine::{self, Batch};
 use super::entry_set::EntrySet;
 use super::layout::FIRST_GENERATION;
 
-/// Bytes of one piece of the state.
+/// The snapshot is written in chunks of this size.
 const STATE_CHUNK_BYTES: usize = 1 << 20;
 
-/// Writes everything in `dir` to `out`: its owner, the state, terms and votes, the log, and kept payloads.
-/// The node must not be running. Damaged data does not get into a backup, but is an error.
+/// Writes everything in `dir` to `out`: the member's identity, the snapshot, terms and votes, the log, and older
+/// entries that are kept for their payloads. The node must not be running. Damaged data causes an error.
 ///
 /// # Errors
 /// If the directory is in use, new, or damaged, or `out` fails.
@@ -64,12 +64,12 @@ pub fn backup(dir: &Path, out: impl Write) -> Result<Summary, StoreError> {
     Ok(summary)
 }
 
-/// Creates a directory from a backup, for the node of the backup or another one of its group. The directory
-/// must be empty or not exist yet. It cannot be opened before everything in it is durable and was read again.
+/// Restores a backup into `dir`, for the backed-up node or another node of its group. `dir` must be empty or not exist.
+/// It cannot be opened until all restored data is durable and verified.
 ///
-/// A backup is older than what its node has promised to the others since. Unless the whole group starts again
-/// from one backup, a node must not come back from it with its old number: remove the member and add a new
-/// one, or see [`super::restore_alone`].
+/// A backup lacks the votes and acknowledgements that its node has given since. Unless the whole group restarts from
+/// one backup, a restored node must not rejoin under its old id: remove the member and add a new one, or see
+/// [`super::restore_alone`].
 ///
 /// # Errors
 /// If the directory is not empty, the backup is damaged or incomplete, or the storage fails.
@@ -105,7 +105,7 @@ pub fn restore(
     Ok(report.summary)
 }
 
-/// What was read so far.
+/// The data read from a backup so far.
 #[derive(Default)]
 struct RestoreProgress {
     state: Vec<u8>,
@@ -189,7 +189,7 @@ impl Store {
         self.dir.sync_acknowledgement_marker()
     }
 
-    /// A new directory that nobody takes for a store until it is complete.
+    /// Creates a store that is marked as incomplete, so that it cannot be opened normally.
     fn begin_restore(dir: &Path) -> Result<Self, StoreError> {
         let store = Self::open(dir)?;
         store.dir.set_restoring(true)?;

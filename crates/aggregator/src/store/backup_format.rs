@@ -25,7 +25,7 @@ const CHECKSUM_BYTES: usize = 8;
 /// The size limit of a frame. Larger frames are damaged: entries are far smaller, and states come in pieces.
 const MAX_FRAME_BYTES: u32 = 256 << 20;
 
-/// The beginning of a backup.
+/// The first frame of a backup.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Header {
     pub(super) identity: Identity,
@@ -35,7 +35,7 @@ pub(super) struct Header {
     pub(super) last: u64,
 }
 
-/// The end of a backup: how much there was.
+/// The last frame of a backup: the state's size in bytes, and the numbers of kept and log entries.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Trailer {
     pub(super) state: u64,
@@ -82,11 +82,12 @@ impl<W: Write> Writer<W> {
         self.write_frame(HEADER, &encode(header))
     }
 
-    /// A piece of the state.
+    /// Writes one chunk of the state.
     pub(super) fn write_state_chunk(&mut self, piece: &[u8]) -> Result<(), StoreError> {
         self.write_frame(STATE, piece)
     }
 
+    /// Writes an entry that precedes the log's start and is kept for its payload.
     pub(super) fn write_kept_entry(&mut self, entry: &LogEntry) -> Result<(), StoreError> {
         self.write_frame(KEPT, &encode_entry(entry))
     }

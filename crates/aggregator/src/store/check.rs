@@ -1,4 +1,4 @@
-//! Reads a whole directory and reports what is wrong with it.
+//! Checks the integrity of an aggregator's data directory.
 
 use std::fs;
 use std::io;
@@ -23,41 +23,41 @@ pub struct Summary {
     pub node: Option<NodeId>,
     /// The member's group.
     pub group: Option<String>,
-    /// Up to where the state goes.
+    /// The log index of the snapshot.
     pub base: u64,
-    /// The first entry of the log.
+    /// The log's first index.
     pub first: u64,
-    /// The last one; less than the first if there is none.
+    /// The log's last index; less than `first` if it is empty.
     pub last: u64,
-    /// Up to where the log was known to be committed.
+    /// The last index known to be committed.
     pub committed: u64,
     /// How many entries the log has.
     pub entries: u64,
-    /// How many are kept before it for their payloads.
+    /// How many older entries are kept for their payloads.
     pub kept: u64,
-    /// Bytes of all these entries as they were proposed.
+    /// The total size of the log's entries and the kept ones, in bytes.
     pub bytes: u64,
-    /// Bytes of the state.
+    /// The size of the snapshot, in bytes.
     pub state_bytes: u64,
 }
 
-/// What [`check`] found.
+/// The result of [`check`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Report {
     /// The content of the directory, without what could not be read.
     pub summary: Summary,
-    /// What is wrong and where, one line each. Empty if everything is as it was written.
+    /// One line for each problem. Empty if the directory is intact.
     pub findings: Vec<String>,
     /// How many more findings there are.
     pub more: u64,
 }
 
-/// Reads everything in `dir` and reports what is wrong. It changes nothing there: the storage engine repairs
-/// what it can when it opens files, so it gets a copy. The copy is in the same directory, under the name
-/// `CHECK`, and is removed afterwards. There must be enough space for it.
+/// Reads everything in `dir` and reports any damage, without changing the data. The storage engine repairs files when
+/// it opens them, so the check runs on a temporary copy in the subdirectory `CHECK`. The disk must have space for that
+/// copy.
 /// # Errors
-/// If the directory is in use, has another format or nothing, or there is no space for the copy. Damage is
-/// not an error here, but a finding.
+/// If the directory is in use, has another format, contains no ledger, or lacks space for the copy. Damage is reported
+/// as a finding, not as an error.
 pub fn check(dir: &Path) -> Result<Report, StoreError> {
     let original = DataDirectory::open_existing(dir)?;
     let copy = TempCopy::new(dir)?;
@@ -74,7 +74,7 @@ pub fn check(dir: &Path) -> Result<Report, StoreError> {
 }
 
 impl Report {
-    /// Whether everything is as it was written.
+    /// Whether no damage was found.
     #[must_use]
     pub fn is_sound(&self) -> bool {
         self.findings.is_empty()
@@ -137,7 +137,7 @@ impl Report {
 }
 
 impl Store {
-    /// What is there according to the record.
+    /// Summarizes the store from its root record alone, so the sizes are 0.
     pub(super) fn summary(&self) -> Summary {
         let record = &self.metadata.record;
         Summary {
@@ -154,7 +154,7 @@ impl Store {
         }
     }
 
-    /// An entry that is kept before the log.
+    /// Reads an entry from before the log's start that is kept for its payload.
     pub(super) fn kept_entry(&self, generation: u32, index: u64) -> Result<LogEntry, StoreError> {
         let engine = &self.writer.engine;
         let problem = match engine.read_frame(generation, index)? {
@@ -205,7 +205,7 @@ fn copy_all(from: &Path, to: &Path) -> Result<(), StoreError> {
     fs::create_dir_all(parent).map_err(|e| io_error("create", parent, e))?;
     let is_dir = match fs::metadata(from) {
         Ok(metadata) => metadata.is_dir(),
-        // That it is missing is noticed when the copy is opened.
+        // A missing file is reported when the copy is opened.
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(e) => return Err(io_error("read", from, e)),
     };

@@ -1,5 +1,5 @@
-//! What a disk contains apart from the bytes of entries, and how each call changes it. This module is pure:
-//! the disks apply what is decided here.
+//! The metadata of a Raft log store, and how each `Disk` call changes it. The *base* is the log position of the stored
+//! snapshot. This module does no I/O, so the on-disk and in-memory stores share it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,15 +12,15 @@ use serde::{Deserialize, Serialize};
 use super::disk::Identity;
 use super::entry_set::EntrySet;
 
-/// The one record that says which of the other data counts. Every call writes it again, so a call takes
-/// effect together with its record. Data that the record does not mention is left over.
+/// The root record, which says which stored data is live. Every call rewrites it, so a call takes effect atomically
+/// with its record. Data that it does not refer to is garbage.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Record {
     /// The number of calls so far, which distinguishes the newest record from older ones.
     pub(super) seq: u64,
     pub(super) identity: Option<Identity>,
-    /// The generation in which the log is written. An install begins a new one, so that its entries never mix
-    /// with those before.
+    /// The key prefix under which the log is written. Installing a snapshot starts a new generation, so that new
+    /// entries never mix with old ones.
     pub(super) generation: u32,
     pub(super) base: Base,
     pub(super) hard: HardState,
@@ -28,26 +28,28 @@ pub(super) struct Record {
     /// The first index and the term of each run of equal terms in the log.
     pub(super) terms: Vec<(u64, u64)>,
     pub(super) last: u64,
-    /// The numbers of the parts that are too large for a record.
+    /// The number of the part (a separately stored large object) that holds the snapshot.
     pub(super) state: Option<u64>,
+    /// The number of the part that lists the entries kept for their payloads.
     pub(super) kept: Option<u64>,
+    /// The number of the part that lists the entries awaiting deletion.
     pub(super) doomed: Option<u64>,
 }
 
-/// The record and the lists it refers to.
+/// The root record and the lists that it refers to.
 #[derive(Clone, Debug, Default)]
 pub(super) struct StoreMetadata {
     pub(super) record: Record,
     /// Entries before the log that stay for their payloads.
     pub(super) kept: Arc<EntrySet>,
-    /// Entries that no longer count and still have to be removed.
+    /// Obsolete entries that have yet to be deleted.
     pub(super) garbage: Arc<EntrySet>,
 }
 
-/// Where readers find entries.
+/// The entries that are visible to readers.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ReaderView {
-    /// Changes whenever entries are hidden. A reader that finds a problem checks whether it has changed.
+    /// Increases whenever entries are hidden, so that a reader can tell a concurrent removal from corruption.
     pub(super) epoch: u64,
     generation: u32,
     first: u64,
@@ -81,7 +83,7 @@ pub(super) enum InvalidChange {
 }
 
 impl StoreMetadata {
-    /// The first start.
+    /// Initializes the metadata of a new store.
     pub(super) fn initialize(&mut self, identity: &Identity, base: &Base, generation: u32) {
         let record = &mut self.record;
         record.seq += 1;
@@ -117,7 +119,7 @@ impl StoreMetadata {
         Ok((first <= last).then_some((first, last)))
     }
 
-    /// Moves to a later base, and perhaps a later beginning of the log.
+    /// Moves to a later snapshot, and possibly a later start of the log.
     pub(super) fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), InvalidChange> {
         let record = &mut self.record;
         record.seq += 1;
@@ -146,7 +148,7 @@ impl StoreMetadata {
         Ok(())
     }
 
-    /// Begins anew, with the state of another node.
+    /// Resets the log to a snapshot from another node.
     pub(super) fn install(
         &mut self,
         install: &Install,
@@ -158,9 +160,9 @@ impl StoreMetadata {
         if new < old {
             return Err(InvalidChange::OlderBase { new, old });
         }
-        // The whole log up to the new base stays. Some of its entries may never have been committed, and so
-        // differ from those of the group. But then the other node has sent those that the state refers to,
-        // and staged entries take precedence.
+        // Keep the local log up to the new base. Its uncommitted entries may differ from the group's, but that is
+        // harmless: the sender has staged the correct version of each one that the snapshot refers to, and staged
+        // entries take precedence.
         let mut kept = EntrySet::clone(&self.kept);
         kept.add(record.generation, record.start.first..=last);
         let received = staged.indexes.iter().copied().collect::<BTreeSet<_>>();
@@ -169,8 +171,8 @@ impl StoreMetadata {
         kept.add(staged.generation, received.range(..=new).copied());
         garbage.add(staged.generation, received.range(new + 1..).copied());
         self.kept = Arc::new(kept);
-        // Not the generation of the staged entries: that may have entries after the base, which must not be
-        // mistaken for those of the log.
+        // Start a new generation. The staged generation may have entries after the base, which must not be mistaken for
+        // log entries.
         record.generation = staged.generation + 1;
         record.base = install.base.clone();
         record.hard = install.hard;
@@ -181,7 +183,7 @@ impl StoreMetadata {
         Ok(())
     }
 
-    /// Removes kept entries; false if there was none to remove.
+    /// Marks the kept entries that `keep` rejects for deletion; false if there was none.
     pub(super) fn retain_kept(&mut self, keep: impl Fn(u64) -> bool) -> bool {
         let mut kept = EntrySet::clone(&self.kept);
         let garbage = kept.split_off_rejected(|_, index| keep(index));
@@ -207,7 +209,6 @@ impl StoreMetadata {
         }
     }
 
-    /// What readers see.
     pub(super) fn view(&self, epoch: u64) -> ReaderView {
         let record = &self.record;
         ReaderView {
@@ -220,7 +221,7 @@ impl StoreMetadata {
         }
     }
 
-    /// What a node starts with.
+    /// The data that a node needs at start-up.
     pub(super) fn to_disk_contents(&self, state: Vec<u8>) -> DiskContents {
         let record = &self.record;
         DiskContents {
@@ -247,7 +248,7 @@ impl Record {
         true
     }
 
-    /// How a record contradicts itself. Only damage or a bug can cause that.
+    /// Describes an inconsistency in the record, if any. Only damage or a bug can cause one.
     pub(super) fn inconsistency(&self) -> Option<&'static str> {
         let term_starts: Vec<u64> = self.terms.iter().map(|&(from, _)| from).collect();
         let (base, first, last) = (self.base.index, self.start.first, self.last);
@@ -270,7 +271,7 @@ impl Record {
 }
 
 impl ReaderView {
-    /// Where the entry at `index` is, and the term that it must have if that is known.
+    /// The generation that holds the entry at `index`, and its expected term if that is known.
     pub(super) fn locate(&self, index: u64) -> Option<(u32, Option<u64>)> {
         if index > self.last {
             None

@@ -1,9 +1,9 @@
-//! The directory of a store: its format, its lock, and how far it has got.
+//! A store's data directory: its format version, its lock, and the marker of the last acknowledged write.
 //!
 //! | file | holds |
 //! |---|---|
 //! | `FORMAT` | the data format's number, as text; readable before any engine is opened |
-//! | `MEMBERS` | the directory's own number, and those of the other members' directories |
+//! | `MEMBERS` | the ids of this directory and of the other members' directories |
 //! | `LOCK` | nothing; locked while the store is open |
 //! | `MARK` | the number of the last acknowledged write; shows if the log has lost its end |
 //! | `log/` | the engine's own files |
@@ -28,11 +28,11 @@ pub(super) const FORMAT: u32 = 4;
 const RESTORING: &str = "RESTORING";
 const FORMAT_MAGIC: &str = "multibeam-ledger";
 
-/// How long to wait for the lock. A process that this one is just starting shares it until it has become
-/// another program, even if the store has been closed in the meantime.
+/// How long to wait for the lock. A child process holds a copy of it between `fork` and `exec`, even if the store has
+/// been closed in the meantime.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// An open store directory. The lock is released when this is dropped and nobody else shares it.
+/// An open store directory. It stays locked until this value and all handles from `share_lock` are dropped.
 #[derive(Debug)]
 pub(super) struct DataDirectory {
     path: PathBuf,
@@ -43,7 +43,7 @@ pub(super) struct DataDirectory {
 impl DataDirectory {
     /// Opens or creates a store directory and takes its lock.
     pub(super) fn open(path: &Path, format: u32) -> Result<Self, StoreError> {
-        // Only for its owner, because runs have the arguments and the environment of their suites.
+        // The directory is private, because runs contain their suites' arguments and environment.
         create_private_dir(path).map_err(|e| io_error("create", path, e))?;
         if !path.join("FORMAT").exists() && !is_empty(path)? {
             return Err(StoreError::Foreign { dir: path.to_owned() });
@@ -56,7 +56,7 @@ impl DataDirectory {
         Self::open_restored(path)?.ensure_not_restoring()
     }
 
-    /// Like [`DataDirectory::open_existing`], for one whose restore may not be complete.
+    /// Locks a directory that has a store, even if its restore is not complete.
     pub(super) fn open_restored(path: &Path) -> Result<Self, StoreError> {
         let format = path.join("FORMAT");
         fs::metadata(&format).map_err(|e| match e.kind() {
@@ -107,7 +107,7 @@ impl DataDirectory {
         Ok(Self { path: path.to_owned(), mark, lock: Arc::new(lock) })
     }
 
-    /// Shares the lock. It is held for as long as the result.
+    /// Returns a handle that keeps the directory locked until the handle is dropped.
     pub(super) fn share_lock(&self) -> Arc<File> {
         Arc::clone(&self.lock)
     }
@@ -116,13 +116,13 @@ impl DataDirectory {
         &self.path
     }
 
-    /// Makes the names of the files in it durable.
+    /// Syncs the directory itself, to make its file names durable.
     pub(super) fn sync(&self) -> Result<(), StoreError> {
         let synced = File::open(&self.path).and_then(|dir| dir.sync_all());
         synced.map_err(|e| io_error("sync", &self.path, e))
     }
 
-    /// Whether the directory's disk has no space for a start.
+    /// Whether the disk is too full to open the store.
     pub(super) fn is_full(&self) -> bool {
         DiskSpace::measure(&self.path).is_some_and(|space| space.is_too_full_to_open())
     }
@@ -132,17 +132,17 @@ impl DataDirectory {
         self.path.join("log")
     }
 
-    /// Closes the log to other users. The directory around it may be open, as a volume is.
+    /// Makes the log directory private. Its parent may be readable by others, as a mounted volume is.
     pub(super) fn make_log_private(&self) -> Result<(), StoreError> {
         let log = self.log_path();
         create_private_dir(&log).map_err(|e| io_error("create", &log, e))?;
-        // That of an earlier release is open. This fails if it belongs to another user.
+        // Earlier releases created it readable by others. This fails if it belongs to another user.
         let _ = fs::set_permissions(&log, fs::Permissions::from_mode(0o700));
         Ok(())
     }
 
-    /// Records that the write with this number was acknowledged. This is not flushed: after a power failure
-    /// it may be older than the log, which is harmless, but never newer than what was flushed.
+    /// Records the last acknowledged write in the `MARK` file, without a flush. After a power failure the mark may be
+    /// behind the log, which is harmless, but it is never ahead.
     pub(super) fn record_acknowledged_write(&self, write_number: u64) -> Result<(), StoreError> {
         let mut bytes = [0; 16];
         bytes[..8].copy_from_slice(&write_number.to_le_bytes());
@@ -201,7 +201,7 @@ fn write_format(dir: &Path, format: u32) -> Result<(), StoreError> {
     write_atomically(&dir.join("FORMAT"), format!("{FORMAT_MAGIC} {format}\n").as_bytes())
 }
 
-/// Writes a small file durably. It gets its name when it is complete.
+/// Writes a small file atomically and durably.
 pub(super) fn write_atomically(path: &Path, bytes: &[u8]) -> Result<(), StoreError> {
     let written = AtomicFile::new(path, path.with_extension("new")).synced().write(bytes);
     let synced = written.and_then(|()| File::open(path.parent().unwrap_or(path))?.sync_all());

@@ -1,7 +1,8 @@
-//! What a node of the group needs from its disk.
+//! The storage interface of a Raft node.
 //!
-//! In which order things are done is up to the core ([`multibeam_ledger::node`]). A disk stores what it gets,
-//! either all of a call or nothing of it, and returns it.
+//! The node ([`multibeam_ledger::node`]) decides the order of operations. A disk only stores each call atomically, and
+//! reads the data back. The *base* is the log position of the stored snapshot. Entries with *payloads* (such as spec
+//! reports) are kept even after the log is compacted.
 
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
@@ -27,10 +28,10 @@ pub type SharedReader = Arc<dyn ReadLog + Send + Sync>;
 
 /// A node's disk. One owner writes, and others can read payloads and entries at the same time.
 ///
-/// Every call is recovered as a whole or not at all. After an error the disk must not be used any more:
-/// nobody knows what is on it, and only the next start can find out.
+/// Every call is atomic across crashes. After an error the disk must not be used any more: its contents are unknown
+/// until the next start.
 pub trait Disk: Send + 'static {
-    /// What a node starts with. Entries are read one by one through [`Disk::reader`].
+    /// Reads the data that a node needs at start-up. Entries are read one by one through [`Disk::reader`].
     ///
     /// # Errors
     /// If the state cannot be read as it was written.
@@ -39,62 +40,60 @@ pub trait Disk: Send + 'static {
     /// The owner of this directory; `None` if it is new.
     fn identity(&self) -> Option<Identity>;
 
-    /// The first start: records whose directory this is, and where the node begins. A member of a new group
-    /// begins at the founding base. One that will be added to a group begins at index 0 without a state. The
-    /// hard state begins at the base: its term, its index, no vote. Durable when this returns.
+    /// Initializes a new disk with its owner and first snapshot. A member of a new group starts at the founding base.
+    /// One that will join a group starts at index 0 without a snapshot. The hard state gets the base's term and index,
+    /// and no vote. Durable when this returns.
     ///
     /// # Errors
     /// [`StoreError::Founded`] if it is not the first start; otherwise if the storage fails.
     fn found(&mut self, identity: &Identity, base: &Base, state: &[u8]) -> Result<(), StoreError>;
 
-    /// Appends entries, replaces existing ones from the first new index on, and changes the hard state. If
-    /// `write.sync` is set, this is durable when it returns. If not, it becomes durable with the next call
-    /// that is.
+    /// Appends entries, replacing existing ones from the first new index on, and updates the hard state. If
+    /// `write.sync` is set, the change is durable on return. Otherwise it becomes durable with the next sync.
     ///
     /// # Errors
     /// [`StoreError::Unfit`] if the entries leave a gap or overlap with the base; otherwise if the storage
     /// fails.
     fn write(&mut self, write: &Write) -> Result<(), StoreError>;
 
-    /// Writes a slice of the state for a compaction that will follow, so that [`Disk::compact`] has little
-    /// left to do. True while there is more. Nothing counts and nothing is synced yet. After a restart, an
-    /// install, or a compaction with another base, [`Disk::tidy`] removes it.
+    /// Writes one slice of an upcoming compaction's snapshot, so that [`Disk::compact`] has little left to do. Returns
+    /// true while there is more. The data is neither live nor synced yet. After a restart, an install, or a compaction
+    /// with another base, [`Disk::tidy`] removes it.
     ///
     /// # Errors
     /// If the storage fails.
     fn prepare(&mut self, compact: &CompactedSnapshot) -> Result<bool, StoreError>;
 
-    /// Stores a newer state, and lets the log begin later. Durable when this returns. What is no longer
-    /// needed is hidden at once, and removed by [`Disk::tidy`].
+    /// Stores a newer snapshot, and moves the log's start forward. Durable when this returns. Obsolete entries are
+    /// hidden at once, and removed by [`Disk::tidy`].
     ///
     /// # Errors
-    /// [`StoreError::Unfit`] if the new base or beginning is not in the log; otherwise if the storage fails.
+    /// [`StoreError::Unfit`] if the new base or start is not in the log; otherwise if the storage fails.
     fn compact(&mut self, compact: &CompactedSnapshot) -> Result<(), StoreError>;
 
-    /// Removes a limited slice of what is no longer needed, including what earlier processes have left. True
-    /// while there is more. Nothing is synced.
+    /// Deletes a bounded amount of obsolete data, including leftovers of earlier processes. Returns true while there is
+    /// more. Nothing is synced.
     ///
     /// # Errors
     /// If the storage fails.
     fn tidy(&mut self) -> Result<bool, StoreError>;
 
-    /// Removes entries that were kept for payloads that have expired. They are hidden at once. Those that are
-    /// in the log stay there until it begins after them. This is not synced: after a crash before the next
-    /// synced call, the node comes to the same expiry again.
+    /// Removes the entries that were kept for these expired payloads, hiding them at once. Entries that are still in
+    /// the log stay until it is compacted. This is not synced: after a crash, the node replays the expiry.
     ///
     /// # Errors
     /// If the storage fails.
     fn forget(&mut self, payloads: &[u64]) -> Result<(), StoreError>;
 
-    /// Removes all entries before the log except for these, which are in order. Call this after an install
-    /// and at the start: only the state knows whether a run has expired in between. This is not synced.
+    /// Removes all entries before the log except `payloads`, which is sorted. Call this after an install and at
+    /// start-up: only the state knows whether a run has expired in between. This is not synced.
     ///
     /// # Errors
     /// If the storage fails.
     fn retain(&mut self, payloads: &[u64]) -> Result<(), StoreError>;
 
-    /// Stores entries with payloads that belong to a state of another node. They are not visible before
-    /// [`Disk::install`], and are gone after a restart without it. Call this once for each slice.
+    /// Stores payload entries of a snapshot that is being received. They are invisible until [`Disk::install`], and are
+    /// discarded by a restart before it. Call this once for each batch.
     ///
     /// # Errors
     /// If the storage fails.
@@ -106,10 +105,9 @@ pub trait Disk: Send + 'static {
     /// If the storage fails.
     fn unstage(&mut self) -> Result<(), StoreError>;
 
-    /// Replaces everything with the state of another node. Staged entries up to its base become readable.
-    /// Entries up to the new base that this node already has stay as well, until [`Disk::retain`] removes
-    /// them: the other node need not send those that are committed. If both have an entry, the staged one
-    /// counts. Durable when this returns.
+    /// Replaces everything with a snapshot from another node. Staged entries up to its base become readable. This
+    /// node's own entries up to that base stay too, until [`Disk::retain`] removes them, so the other node need not
+    /// send committed ones. A staged entry takes precedence over an existing one. Durable when this returns.
     ///
     /// # Errors
     /// [`StoreError::Unfit`] if the new base is before the old one; otherwise if the storage fails.

@@ -1,11 +1,10 @@
-//! How much space a disk has left, and when that is too little.
+//! Measures free disk space, and decides when it is too low.
 
 use std::path::Path;
 
 use nix::sys::statvfs::statvfs;
 
-/// The largest reserve, in bytes: there is still enough space for what waits for a majority, and for what the
-/// storage engine needs to tidy up.
+/// The largest reserve. It covers uncommitted entries and the storage engine's garbage collection.
 const MAX_RESERVE_BYTES: u64 = 64 << 20;
 
 /// On a small disk, the reserve is its size divided by this.
@@ -17,7 +16,7 @@ const MIN_BYTES_TO_OPEN: u64 = 1 << 20;
 /// The space on the disk of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DiskSpace {
-    /// Bytes that we can use.
+    /// Bytes available to this process.
     pub free: u64,
     /// Bytes of the whole disk.
     pub total: u64,
@@ -31,7 +30,7 @@ impl DiskSpace {
         Some(Self { free: disk.blocks_available() * size, total: disk.blocks() * size })
     }
 
-    /// Whether nothing large should be written any more.
+    /// Whether free space is below the reserve, so that nothing large should be written.
     #[must_use]
     pub fn is_short(&self) -> bool {
         self.free < self.reserve()
@@ -50,7 +49,7 @@ impl DiskSpace {
         MAX_RESERVE_BYTES.min(self.total / RESERVE_DIVISOR)
     }
 
-    /// Whether there is not even enough space for a start.
+    /// Whether there is not even enough space to open the store.
     pub(super) fn is_too_full_to_open(&self) -> bool {
         self.free < MIN_BYTES_TO_OPEN
     }

@@ -1,4 +1,7 @@
-//! The disk of a node on a storage engine.
+//! Implements a Raft node's [`Disk`] on top of a key-value storage engine.
+//!
+//! Log entries are packed into *frames* and stored under a key prefix, their *generation*. Large objects, such as
+//! snapshots, are stored as numbered *parts*. A root *record* says which data is live.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -19,17 +22,17 @@ use super::layout::{self, FIRST_GENERATION, PARTS_GENERATION};
 use super::reader::Reader;
 use super::{DiskSpace, StoreError};
 
-/// Bytes that are staged between two flushes: as many as a large object writes between two of its own.
+/// Staged entries are flushed after this many bytes, as large objects are.
 const STAGE_FLUSH_BYTES: usize = FLUSH_BYTES;
 
-/// A state that is in the store before anything refers to it.
+/// A snapshot that is being written ahead of its compaction. Nothing refers to it yet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct PreparedSnapshot {
-    /// The state's base. A node has one state for each.
+    /// The snapshot's log index, which identifies it.
     pub(super) base: u64,
-    /// The part's number.
+    /// The number of the part (large object) that holds it.
     pub(super) number: u64,
-    /// The first of the state's values that still has to be written.
+    /// The next chunk to write.
     pub(super) next_chunk: u32,
 }
 
@@ -40,14 +43,14 @@ pub struct Store {
     pub(super) reader: Arc<Reader>,
     pub(super) writer: Writer,
     pub(super) metadata: StoreMetadata,
-    /// Free numbers for generations and parts. Nothing in the tree has these numbers or higher ones.
+    /// The next unused generation and part numbers.
     pub(super) next_generation: u32,
     next_part: u64,
     staging: Option<StagingArea>,
     pub(super) prepared: Option<PreparedSnapshot>,
     /// Whether there may be generations and parts that the record does not mention.
     pub(super) may_have_orphans: bool,
-    /// Whether a call has failed. Then nobody knows how much of it is on the disk.
+    /// Whether a call has failed, leaving the disk in an unknown state.
     pub(super) failed: bool,
     pub(super) dir: DataDirectory,
 }
@@ -159,7 +162,7 @@ impl Store {
         Ok(())
     }
 
-    /// Shows readers what counts now. What this hides may be removed afterwards.
+    /// Publishes the current metadata to readers. Entries that this hides may be deleted afterwards.
     fn publish_view(&mut self, hides_entries: bool) {
         let epoch = self.reader.view().epoch + u64::from(hides_entries);
         self.reader.set_view(self.metadata.view(epoch));
@@ -178,7 +181,7 @@ impl Store {
         let frame = match self.writer.engine.read_frame(generation, first)? {
             ObjectLookup::Intact(frame) => frame,
             ObjectLookup::Missing => return Ok(()),
-            // It was already damaged. Nothing must be written over it.
+            // The frame is already damaged, and must not be overwritten.
             ObjectLookup::Corrupt(problem) => {
                 return Err(self
                     .writer
@@ -193,7 +196,7 @@ impl Store {
         Ok(())
     }
 
-    /// Writes a large part under a number of its own.
+    /// Writes a large object as a new part, and returns its number.
     pub(super) fn write_part(&mut self, bytes: &[u8]) -> Result<u64, StoreError> {
         let number = self.allocate_part();
         self.writer.put_large(PARTS_GENERATION, number, bytes)?;
@@ -276,7 +279,7 @@ impl Disk for Store {
                 metadata.record.state = Some(store.write_part(state)?);
             }
             store.commit(metadata, Batch::root_record_padding(), true)?;
-            // From now on, an empty log means lost data. Without the mark, nobody would notice.
+            // From now on, an empty log means lost data. The durable marker makes that detectable.
             store.dir.sync_acknowledgement_marker()?;
             store.publish_view(false);
             Ok(())

@@ -1,8 +1,8 @@
-//! What the store needs from a storage engine, and objects of any size on top of it.
+//! The storage engine abstraction, and checksummed objects of any size on top of it.
 //!
-//! An engine is an ordered map of small values, [`KeyValues`]. Everything else (records, frames of entries,
-//! large parts, what counts and what is left over) belongs to the store, so another engine only needs one
-//! more file next to `engine/sled.rs`. [`layout`] explains records, generations, and parts.
+//! An engine is an ordered map of small values, [`KeyValues`]. The store builds everything else on top, so another
+//! engine only needs one more file next to `engine/sled.rs`. Objects are addressed by a generation (a key prefix) and
+//! an index; see [`layout`]. A frame is an object that holds several log entries.
 
 mod sled;
 
@@ -31,7 +31,7 @@ pub(super) trait KeyValues: Debug + Send + Sync {
     /// The last key before this one.
     fn last_before(&self, key: &Key) -> Result<Option<Key>, EngineError>;
 
-    /// Up to `limit` keys of a range, in order.
+    /// The first keys of a range, in order, up to the given number.
     fn keys(&self, range: RangeInclusive<Key>, limit: usize) -> Result<Vec<Key>, EngineError>;
 
     /// Makes all changes of a batch, in order. After a crash, either all of them are there or none. Readers
@@ -49,7 +49,7 @@ pub(super) enum EngineError {
     Full,
     /// Another process has the files open.
     Locked,
-    /// The files are not as they were written.
+    /// The files are corrupt.
     Damaged(String),
     /// A file operation failed.
     Io { action: &'static str, path: PathBuf, source: io::Error },
@@ -72,7 +72,7 @@ pub(super) struct Engine {
     map: Arc<dyn KeyValues>,
 }
 
-/// What only the owner uses.
+/// The write side of the engine, used only by the thread that owns the ledger.
 #[derive(Debug)]
 pub(super) struct Writer {
     pub(super) engine: Engine,
@@ -95,7 +95,7 @@ impl EngineError {
 // === impl Batch ===
 
 impl Batch {
-    /// The empty values around the record.
+    /// A batch that writes the empty padding values around the root record.
     pub(super) fn root_record_padding() -> Self {
         Self { changes: layout::padding_keys().map(|key| (key, Some(Vec::new()))).collect() }
     }
@@ -116,7 +116,7 @@ impl Writer {
         dir.make_log_private()?;
         let opened = Sled::open(&dir.log_path());
         let map = match opened {
-            // Without space for a start, an engine fails in ways that look like damage.
+            // On a full disk, opening fails in ways that look like damage.
             Err(EngineError::Damaged(_)) if dir.is_full() => Err(EngineError::Full),
             opened => opened,
         };
@@ -165,8 +165,8 @@ impl Writer {
         Ok(bytes)
     }
 
-    /// Writes a large object in pieces, so that it is never in memory twice. Its recovery as a whole is
-    /// certain only together with something later that refers to it.
+    /// Writes a large object in pieces, so that it is never in memory twice. This is not atomic: the object is only
+    /// known to be complete once a later record refers to it.
     pub(super) fn put_large(
         &self,
         generation: u32,
@@ -190,10 +190,9 @@ impl Writer {
     }
 }
 
-/// Bytes of a large object that are written as one batch, with a flush after it. This is little, because sled
-/// 0.34 can deadlock: a thread that needs space in the part of the file that is just being cut off waits for
-/// the cut, the cut waits for one of the IO threads, and these wait for the thread that holds the list of
-/// free space. This takes more buffers on their way than there are such threads (seven at least).
+/// The bytes of a large object that are written between two flushes. This is small, because sled 0.34 can deadlock if
+/// more buffers are in flight than it has I/O threads (at least seven). In that deadlock, allocation waits for a file
+/// truncation, the truncation waits for an I/O thread, and the I/O threads wait for the free list's lock.
 pub(super) const FLUSH_BYTES: usize = 256 << 10;
 
 // === impl Engine ===
@@ -252,7 +251,7 @@ impl Engine {
         })
     }
 
-    /// A single value, unchanged.
+    /// Reads a single raw value.
     pub(super) fn get(&self, key: Key) -> Result<Option<Vec<u8>>, StoreError> {
         let mut value = Vec::new();
         let exists = self.read(key, &mut value)?;
@@ -308,14 +307,13 @@ impl Engine {
     }
 }
 
-/// What a read finds.
+/// The result of reading a stored object.
 #[derive(Debug)]
 pub(super) enum ObjectLookup<T> {
     /// Nothing was ever written there, or it was removed.
     Missing,
-    /// What was written.
     Intact(T),
-    /// Something else.
+    /// Holds a phrase that describes the damage.
     Corrupt(&'static str),
 }
 

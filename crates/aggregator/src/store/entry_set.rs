@@ -1,8 +1,8 @@
-//! Sets of stored entries: those that are kept for their payloads, and those that have to be removed.
+//! A compact set of stored log entries, used for those kept for their payloads and those awaiting deletion.
 
 use std::collections::BTreeMap;
 
-/// Entries by generation, with ascending indices.
+/// Sorted log indexes, grouped by generation (the key prefix under which they are stored).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct EntrySet(BTreeMap<u32, Vec<u64>>);
 
@@ -15,7 +15,7 @@ impl EntrySet {
         self.0.values().map(Vec::len).sum()
     }
 
-    /// All places, oldest generation first.
+    /// All entries as (generation, index), oldest generation first.
     pub(super) fn iter(&self) -> impl Iterator<Item = (u32, u64)> {
         self.0.iter().flat_map(|(&generation, indexes)| {
             indexes.iter().map(move |&index| (generation, index))
@@ -73,7 +73,7 @@ impl EntrySet {
         }
     }
 
-    /// The last one, which can be removed at no cost.
+    /// The last entry, which is cheap to remove.
     pub(super) fn last(&self) -> Option<(u32, u64)> {
         let (&generation, indexes) = self.0.last_key_value()?;
         Some((generation, *indexes.last()?))
@@ -88,7 +88,7 @@ impl EntrySet {
         }
     }
 
-    /// Encodes the places. Neighbouring indices are close together, so their differences take about one byte each.
+    /// Encodes the set. Indexes are close together, so their deltas take about one byte each.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (&generation, indexes) in &self.0 {

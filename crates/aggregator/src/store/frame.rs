@@ -1,4 +1,4 @@
-//! How entries of the log are stored: small ones share a value.
+//! Packs log entries into frames, so that small entries share one stored value.
 //!
 //! sled splits a leaf at some sixteen values, whatever their size, and copies the leaf's values each time. So
 //! the fewer values there are for the same bytes, the less a commit costs. A frame contains as many entries
@@ -58,7 +58,7 @@ pub(super) fn pack_into_frames<'a>(
 }
 
 impl Frame {
-    /// Reads what [`pack_into_frames`] made for this index; `None` if these bytes are something else.
+    /// Decodes a frame that [`pack_into_frames`] encoded at index `first`; `None` if it is malformed.
     pub(super) fn decode(first: u64, mut object: Bytes) -> Option<Self> {
         let mut entries = Vec::new();
         while !object.is_empty() {

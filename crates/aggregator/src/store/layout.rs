@@ -1,4 +1,6 @@
-//! How data is arranged in the engine's one tree.
+//! The layout of the store's keys and values in the storage engine's single tree. The *record* is the root metadata. A
+//! *generation* is a key prefix for log entries, which changes when a snapshot is installed. A *frame* packs several
+//! entries.
 //!
 //! | key, big-endian `u32 u64 u32` | value |
 //! |---|---|
@@ -17,20 +19,18 @@ use sha2::{Digest, Sha256};
 /// more than 128 KiB would go to a separate file that sled never syncs.
 pub(super) const CHUNK_BYTES: usize = 6 << 10;
 
-/// Where the record is. sled writes a leaf again after ten changes, so the record's neighbours are empty
-/// values: if they were entries, each commit would write some of them again.
+/// The position of the root record. sled rewrites a leaf after ten changes, so the record is padded with empty values:
+/// otherwise commits would keep rewriting adjacent log entries.
 const RECORD: (u32, u64) = (0, SLOTS / 2);
 const SLOTS: u64 = 48;
 
-/// The generation of the large parts.
+/// The pseudo-generation under which large parts are stored.
 pub(super) const PARTS_GENERATION: u32 = u32::MAX;
 
-/// The first generation of entries.
 pub(super) const FIRST_GENERATION: u32 = 1;
 
-/// Every object begins with its length and the first bytes of a SHA-256 of its place and content. sled has
-/// checksums of its own, but treats a page that does not match as one that was never written, and then shows
-/// the tree as it was before.
+/// Every object starts with its length and a truncated SHA-256 of its position and content. sled has its own checksums,
+/// but treats a mismatched page as never written, and silently shows an older tree.
 const LENGTH_BYTES: usize = size_of::<u32>();
 const CHECKSUM_BYTES: usize = 8;
 pub(super) const HEADER_BYTES: usize = LENGTH_BYTES + CHECKSUM_BYTES;
@@ -112,7 +112,7 @@ pub(super) fn chunk(
     Some((key(generation, index, number), value))
 }
 
-/// What the first value of an object says about it: its length, its checksum, and its beginning.
+/// Splits an object's first value into its length, its checksum, and the start of its data.
 pub(super) fn decode_header(value: &[u8]) -> Option<(usize, [u8; CHECKSUM_BYTES], &[u8])> {
     let (length, rest) = value.split_first_chunk::<LENGTH_BYTES>()?;
     let (sum, body) = rest.split_first_chunk::<CHECKSUM_BYTES>()?;

@@ -25,7 +25,7 @@ pub struct Writes {
     pub writes: usize,
     /// How many of the writes had to be synced.
     pub synced: usize,
-    /// How many entries each of them had, in order; without those that had none.
+    /// The number of entries in each write, in order, omitting empty writes.
     pub batches: Vec<usize>,
     /// Calls of [`Disk::compact`].
     pub compactions: usize,
@@ -36,7 +36,7 @@ pub struct Writes {
 #[derive(Debug, Default)]
 struct MemoryDiskState {
     current: DiskImage,
-    /// What a crash leaves; only for a disk that can forget.
+    /// The contents that survive a crash; only set by [`MemoryDisk::forgetful`].
     durable: Option<DiskImage>,
     /// Changes since the last sync.
     unsynced: Vec<Change>,
@@ -68,7 +68,7 @@ enum Change {
 }
 
 impl MemoryDisk {
-    /// A disk that can [`MemoryDisk::crash`]. It stores everything twice.
+    /// A disk that loses unsynced writes in a [`MemoryDisk::crash`]. It stores everything twice.
     #[must_use]
     pub fn forgetful() -> Self {
         let shared =
@@ -76,7 +76,7 @@ impl MemoryDisk {
         Self(Arc::new(Mutex::new(shared)))
     }
 
-    /// The process ends, and what was staged is gone. Readers that are left over see what follows.
+    /// Simulates a process restart, which discards staged entries. Existing readers keep working.
     pub fn restart(&self) {
         let shared = &mut *self.lock();
         shared.current.unstage();
@@ -84,7 +84,7 @@ impl MemoryDisk {
         shared.failing = false;
     }
 
-    /// The power fails. On a disk that can forget, what was not synced is gone as well.
+    /// Simulates a power failure. A [`MemoryDisk::forgetful`] disk also loses its unsynced writes.
     pub fn crash(&self) {
         let shared = &mut *self.lock();
         if let Some(durable) = &mut shared.durable {
@@ -101,7 +101,7 @@ impl MemoryDisk {
         self.lock().failing = true;
     }
 
-    /// How often the disk was written to since it was made.
+    /// How often the disk was written to since it was created.
     #[must_use]
     pub fn writes(&self) -> Writes {
         self.lock().writes.clone()

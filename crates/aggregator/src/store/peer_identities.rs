@@ -1,14 +1,13 @@
-//! Remembers which directories the other members have, so that it is noticed if one has lost its own.
+//! Remembers the id of each Raft member's data directory, to detect a member that has lost its data.
 //!
-//! A member that comes back with an empty directory has forgotten its votes and what it has acknowledged.
-//! With its old number, it could form a majority with another member that lags behind, and this majority
-//! would know nothing of what was durable. So every directory has a random number, which is chosen when it is
-//! first used and sent in each envelope. The others record it before they accept anything else from the
-//! member, and accept nothing from a member that comes with another one.
+//! A member that restarts with an empty directory has forgotten its votes and the entries that it acknowledged. Under
+//! its old node id, it could form a majority with a lagging member, and that majority would lose committed entries. So
+//! every directory gets a random id when it is first used, which is sent with all messages. The others record it before
+//! they accept anything else from the member, and refuse the member if it changes.
 //!
-//! The record stays, even when the member is removed. A node knows the members only as far as it has the log:
-//! one that lags behind could forget a member that was added in the meantime, and take it for a new one when
-//! it comes back empty. So the number of a removed member can never be used again.
+//! A member's directory id stays on record even after the member is removed, so its node id can never be reused.
+//! Otherwise a node with an outdated member list could forget a recently added member, and would not notice if that
+//! member returned with an empty directory.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -23,29 +22,29 @@ use serde::{Deserialize, Serialize};
 use super::StoreError;
 use super::dir::{io_error, write_atomically};
 
-/// The file in a member's directory.
+/// The file in a member's directory that holds the ids.
 const IDS_FILE_NAME: &str = "MEMBERS";
 
-/// What a member knows about its own directory and those of the others.
+/// The ids of this member's data directory and of its peers' directories.
 #[derive(Debug)]
 pub struct PeerIdentities {
-    /// Where the numbers are recorded; `None` for members without a directory.
+    /// The file that stores the ids; `None` for members without a directory.
     path: Option<PathBuf>,
     ids: Mutex<DirectoryIds>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 struct DirectoryIds {
-    /// The number of this member's directory.
+    /// The id of this member's directory.
     own: u64,
-    /// The numbers of the other members' directories, as they were at the first contact.
+    /// The ids of the other members' directories at first contact.
     others: BTreeMap<NodeId, u64>,
 }
 
 // === impl PeerIdentities ===
 
 impl PeerIdentities {
-    /// Reads the record in a member's directory. A new directory gets a number.
+    /// Reads the ids from a member's directory. A new directory gets a random id.
     ///
     /// # Errors
     /// If the file cannot be read or written.
@@ -66,27 +65,27 @@ impl PeerIdentities {
         Ok(Self { path: Some(path), ids: Mutex::new(ids) })
     }
 
-    /// The acquaintances of a member that stores nothing, with the given number.
+    /// Creates identities that are only kept in memory, with this member's `directory_id`.
     #[must_use]
     pub fn unwritten(directory_id: u64) -> Self {
         let ids = DirectoryIds { own: directory_id, ..DirectoryIds::default() };
         Self { path: None, ids: Mutex::new(ids) }
     }
 
-    /// The number of this member's own directory.
+    /// The id of this member's directory.
     #[must_use]
     pub fn own(&self) -> u64 {
         self.lock().own
     }
 
-    /// The number of a member's directory, if it is known.
+    /// The id of a member's directory, if it is known.
     #[must_use]
     pub fn of(&self, node: NodeId) -> Option<u64> {
         self.lock().others.get(&node).copied()
     }
 
-    /// Whether a member has the same directory as at the first contact. The first contact itself is recorded,
-    /// durably when this returns.
+    /// Checks that a member has the same directory id as at first contact. At first contact, the id is durably
+    /// recorded.
     ///
     /// # Errors
     /// If it cannot be recorded.
@@ -102,8 +101,7 @@ impl PeerIdentities {
         Ok(true)
     }
 
-    /// Forgets all others: this member continues alone, in a group with another name, where their numbers may
-    /// be given to new members.
+    /// Forgets all other members. This member continues alone in a new group, where their node ids may be reused.
     ///
     /// # Errors
     /// If that cannot be recorded.
@@ -126,7 +124,7 @@ impl PeerIdentities {
     }
 }
 
-/// Never 0: members that do not know the number of their directory send that.
+/// Never 0, which means "unknown" on the wire.
 fn random_directory_id() -> u64 {
     RandomState::new().hash_one(multibeam_rt::clock::wall_ns()).max(1)
 }

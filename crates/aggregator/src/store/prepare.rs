@@ -1,5 +1,5 @@
-//! Writes a state before its compaction, slice by slice: with some hundred thousand reports it has megabytes,
-//! and commits must not wait for all of them at once.
+//! Writes a snapshot to disk in small slices, before the log compaction that will use it. A snapshot can be megabytes
+//! large, and writing it at once would delay commits.
 
 use multibeam_ledger::node::disk::CompactedSnapshot;
 
@@ -9,7 +9,7 @@ use super::durable::Store;
 use super::engine::Batch;
 use super::layout::{self, CHUNK_BYTES, PARTS_GENERATION};
 
-/// Bytes of one slice. A commit that comes meanwhile waits for it, and also writes it.
+/// The size of one slice. It is small, because a concurrent commit must wait for the slice and flush it.
 const SLICE_BYTES: usize = 64 << 10;
 
 impl Store {
@@ -47,13 +47,13 @@ impl Store {
         Ok(has_more)
     }
 
-    /// Writes the rest of a state and returns the number of its part.
+    /// Writes the rest of the snapshot, and returns the number of the part that holds it.
     pub(super) fn finish_prepared_snapshot(
         &mut self,
         compact: &CompactedSnapshot,
     ) -> Result<u64, StoreError> {
         while self.write_snapshot_slice(compact)? {
-            // See `Writer::put_large`.
+            // Sync after each slice, because the storage engine is not crash-safe with large unsynced writes.
             self.writer.sync()?;
         }
         match self.prepared.take() {

@@ -1,4 +1,5 @@
-//! Reads entries while the owner writes.
+//! Reads Raft log entries from any thread, concurrently with the single writer. The writer publishes a *view* of the
+//! visible entries, whose *epoch* increases whenever entries are hidden.
 
 use std::error::Error;
 use std::fs::File;
@@ -11,7 +12,7 @@ use super::content::ReaderView;
 use super::engine::{Engine, ObjectLookup};
 use super::frame::Frame;
 
-/// What readers share with the owner.
+/// The read side of a store.
 #[derive(Debug)]
 pub(super) struct Reader {
     pub(super) engine: Engine,
@@ -26,7 +27,7 @@ pub(super) struct Reader {
 
 #[derive(Debug)]
 struct CachedFrame {
-    /// The view in which it was read: what is hidden may be written again.
+    /// The view epoch in which the frame was read. In a later epoch its entries may have been overwritten.
     epoch: u64,
     generation: u32,
     frame: Frame,
@@ -56,8 +57,8 @@ impl Reader {
         self.damage.get().map(String::as_str)
     }
 
-    /// Reads an entry. Damage is remembered for the owner: a node that cannot return what it has acknowledged
-    /// must not continue as if it could.
+    /// Reads an entry. Any damage is recorded for the writer, which then stops: a node that has lost acknowledged data
+    /// must not continue.
     pub(super) fn read(&self, index: u64) -> Result<Option<LogEntry>, StoreError> {
         let read = self.look_up(index);
         if let Err(error) = &read {
@@ -84,8 +85,8 @@ impl Reader {
                 ObjectLookup::Missing => "is missing",
                 ObjectLookup::Corrupt(problem) => problem,
             };
-            // The owner hides entries before it changes them, and changes no others. So if nothing was
-            // hidden, this is damage.
+            // The writer always hides entries before it changes them. So if the epoch is unchanged, the problem is real
+            // damage and not a race.
             if self.view().epoch == view.epoch {
                 return Err(self.engine.corruption_error(format!("entry {index} {problem}")));
             }

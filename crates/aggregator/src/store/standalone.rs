@@ -1,4 +1,4 @@
-//! Lets a group that lost its majority continue with what one survivor has.
+//! Disaster recovery: turns one survivor of a Raft group that lost its majority into a single-member group.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,27 +15,26 @@ use super::engine::{Batch, ObjectLookup, Writer};
 use super::layout;
 use super::{PeerIdentities, StoreError};
 
-/// What a node that continues alone starts with.
+/// The result of [`restore_alone`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SingleMemberGroup {
     /// The member that is the whole group now.
     pub node: NodeId,
-    /// The new group.
+    /// The new group's name.
     pub group: String,
-    /// Up to where the log was known to be committed. Nothing before that is missing.
+    /// The last index known to be committed. Nothing before it is missing.
     pub committed: u64,
-    /// The end of the member's log. The entries in between were not known to be committed, but count from now on,
-    /// because some may have been acknowledged. What only others had after this end is lost, and some of that may have
-    /// been acknowledged as well.
+    /// The last index of the member's log. The entries after `committed` now count as committed, because some may have
+    /// been acknowledged. Later entries that only other members had are lost, even if they were acknowledged.
     pub last: u64,
 }
 
-/// Turns the directory of a surviving node into a group of one, if the majority of its group is gone for
-/// good. The node must not be running. `address` is where it is reached; it is needed only if the state does
-/// not know this node.
+/// Turns the directory of a surviving node into a group of one, after the majority of its group is permanently lost.
+/// The node must not be running. `address` is the node's URL, and is needed only if the stored member list does not
+/// include the node.
 ///
-/// The others must never come back with their directories. The new name of the group makes sure that nobody
-/// accepts their messages, and that they accept nobody's.
+/// The other members must never return with their old directories. The new group name ensures that they and the new
+/// group reject each other's messages.
 ///
 /// # Errors
 /// If the directory is in use, new, or damaged; if the group's name is the old one; if the address is needed
@@ -80,8 +79,8 @@ pub fn restore_alone(
 }
 
 impl Store {
-    /// Empties the entries of the log that are about other members: changes of members, and the hashes with
-    /// which members compare their states, because the states contain the members.
+    /// Returns a batch that blanks the log entries that involve other members: membership changes, and state hashes,
+    /// which cover the member list.
     fn blank_membership_entries(&self) -> Result<Batch, StoreError> {
         let record = &self.metadata.record;
         let mut batch = Batch::default();
@@ -121,7 +120,7 @@ fn blank_if_membership(entry: &LogEntry) -> LogEntry {
 fn depends_on_membership(entry: &LogEntry) -> bool {
     match entry.kind {
         EntryKind::Members => true,
-        // A command that cannot be read stops the node as it did before.
+        // An unreadable command is left as it is, and will still stop the node.
         EntryKind::Command => matches!(Command::decode(&entry.data), Ok(Command::Witness { .. })),
     }
 }

@@ -1,4 +1,4 @@
-//! Removes what no longer counts, in slices that are too small to delay anybody.
+//! Garbage collection: deletes obsolete data from the store, in slices that are too small to delay commits.
 
 use std::ops::RangeInclusive;
 use std::sync::Arc;
@@ -10,14 +10,14 @@ use super::durable::Store;
 use super::engine::{Batch, ObjectLookup};
 use super::layout::{self, FIRST_GENERATION, Key, PARTS_GENERATION};
 
-/// Values removed in one slice: their leaves have to be written again, while commits wait.
+/// The maximum number of values removed in one slice. Commits wait while the engine rewrites the affected tree leaves.
 const MAX_REMOVALS_PER_SLICE: usize = 64;
 
-/// Frames that are checked in one slice.
 const MAX_FRAMES_PER_SLICE: usize = 256;
 
 impl Store {
-    /// One slice; true while there is more.
+    /// Deletes one slice of garbage, and finally the stored list of garbage (`record.doomed`). Returns true while there
+    /// is more.
     pub(super) fn collect_garbage_slice(&mut self) -> Result<bool, StoreError> {
         let mut batch = Batch::default();
         let mut budget = MAX_REMOVALS_PER_SLICE;
@@ -30,7 +30,7 @@ impl Store {
                     let is_live = |entry: &LogEntry| self.metadata.is_live(generation, entry.index);
                     let frame_start = frame.first_index();
                     let keys = layout::key_range(generation, frame_start, frame_start);
-                    // A frame stays as long as one of its entries counts.
+                    // A frame stays as long as one of its entries is live.
                     if !frame.entries().iter().any(is_live)
                         && self.remove_within_budget(&mut batch, keys, &mut budget)?
                     {
@@ -44,7 +44,7 @@ impl Store {
                         .engine
                         .corruption_error(format!("entry {index} {problem}")));
                 }
-                // After a restart, many of them are already gone.
+                // After a restart, many listed entries have already been deleted.
                 ObjectLookup::Intact(_) | ObjectLookup::Missing => index,
             };
             let garbage = Arc::make_mut(&mut self.metadata.garbage);
@@ -69,8 +69,8 @@ impl Store {
         Ok(self.may_have_orphans)
     }
 
-    /// One slice of what the record does not mention: entries that were staged but not needed, and parts that
-    /// were replaced, or written before a record that never followed.
+    /// Deletes one slice of the data that the root record does not refer to: entries that were staged but not
+    /// installed, and parts that were replaced or never committed.
     fn remove_orphans_slice(&self) -> Result<bool, StoreError> {
         let record = &self.metadata.record;
         let mut batch = Batch::default();
@@ -98,7 +98,7 @@ impl Store {
         Ok(more)
     }
 
-    /// Adds keys to the batch; true if there was no room for all of them.
+    /// Adds the removal of `keys` to the batch. Returns true if the budget did not cover all of them.
     fn remove_within_budget(
         &self,
         batch: &mut Batch,

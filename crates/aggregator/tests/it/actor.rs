@@ -1,4 +1,4 @@
-//! The owner thread: order, group commit, failure, shutdown, replay.
+//! Tests the thread that owns the ledger: ordering, group commit, failures, shutdown, and replay.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,4 @@
-//! A directory can be checked, backed up, restored from a backup, and continue alone.
+//! Tests checking, backing up, and restoring a data directory, and recovery as a single-member group.
 
 use std::fs;
 use std::io::Write as _;

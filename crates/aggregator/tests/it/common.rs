@@ -1,4 +1,4 @@
-//! A run with one target on a ledger in memory, and clients of its services without a socket.
+//! Test fixtures: an in-memory ledger with a single-target run, and in-process clients of its services.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! A store's directory: what it refuses, and what is in it.
+//! Tests a store's data directory: locking, format checks, and contents.
 
 use std::fs;
 use std::sync::atomic::Ordering;

@@ -1,4 +1,4 @@
-//! A directory with something of everything.
+//! Test fixture: fills a store with a snapshot, log entries, and kept payloads, and verifies them.
 #![allow(unreachable_pub, reason = "it is a module of several tests")]
 
 use std::collections::BTreeMap;
@@ -21,7 +21,7 @@ pub fn identity() -> Identity {
     Identity { node: NodeId(3), group: "old".to_owned() }
 }
 
-/// Entries from nothing to some hundred kilobytes, of three terms.
+/// Generates an entry. Sizes range from empty to a few hundred kilobytes, over three terms.
 pub fn entry(index: u64) -> LogEntry {
     let length = if index.is_multiple_of(7) { index * 3700 } else { index * 41 % 900 };
     let byte = |offset: u64| (offset * offset * index % 251) as u8;

@@ -1,5 +1,5 @@
-//! A process that is killed with SIGKILL while it uses a disk in all kinds of ways leaves everything that it
-//! was told is durable: nothing older, and nothing half done.
+//! Kills a process with SIGKILL during varied disk operations, and checks that everything acknowledged as durable
+//! survives, with no operation half done.
 
 use std::io::{BufRead, BufReader};
 use std::path::Path;

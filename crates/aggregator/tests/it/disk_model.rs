@@ -1,4 +1,4 @@
-//! Both disks behave like a very simple one, whatever is done to them and in which order.
+//! Differential tests: the on-disk and in-memory stores must match a simple model for any sequence of calls.
 
 use crate::model::*;
 use multibeam_aggregator::store::{Disk, MemoryDisk, Store};

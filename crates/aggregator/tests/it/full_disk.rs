@@ -1,6 +1,5 @@
-//! If a disk gets full at any moment of a start, of writing, or of the next start, the ledger is not damaged,
-//! even if the process is killed at that moment. With free space again, everything that was acknowledged is
-//! there.
+//! Tests that a disk filling up during start-up, writing, or a restart does not damage the ledger, even if the process
+//! is killed at that moment. Once space is freed, all acknowledged data is intact.
 
 use std::fs;
 use std::io::{BufRead, BufReader};

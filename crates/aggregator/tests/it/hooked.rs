@@ -1,4 +1,4 @@
-//! A disk in memory that asks the test before it writes commands.
+//! An in-memory disk that calls a test's hook before it writes commands.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};

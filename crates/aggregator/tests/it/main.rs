@@ -1,4 +1,4 @@
-//! What a ledger keeps, what it says if it cannot, and what other members and clients get from it.
+//! Integration tests of the aggregator: durability, error reporting, the peer transport, and the gRPC services.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 mod actor;

@@ -1,4 +1,4 @@
-//! A disk that consists only of maps, and what can be done to disks.
+//! A simple reference model of a disk, and the operations that tests apply to it and to real disks.
 #![allow(unreachable_pub, reason = "it is a module of several tests")]
 
 use std::collections::BTreeMap;

@@ -1,4 +1,4 @@
-//! Do messages and states reach the other members, and nothing else?
+//! Tests that the transport between aggregators delivers Raft messages and snapshots, and refuses anything else.
 
 mod certificates;
 mod messages;

@@ -1,4 +1,4 @@
-//! A network between two members that can be cut, with or without notifying them.
+//! A proxy between two aggregators that simulates network partitions, silently or by closing connections.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! Members that reach each other over loopback, and an owner that keeps what arrives.
+//! Test fixtures: members connected over loopback, with a fake owner thread that collects incoming events.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The ledger and the results over gRPC.
+//! Tests the gRPC services for the ledger and for result files.
 
 use crate::common::*;
 use multibeam_model::Cause;

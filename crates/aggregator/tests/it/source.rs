@@ -1,4 +1,4 @@
-//! A log whose entries are generated when they are read, and an owner that checks what it gets.
+//! Fixtures for snapshot transfers: a log that generates entries on demand, and a receiver that verifies them.
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -57,7 +57,7 @@ pub(crate) fn state(from: u64, to: u64, entries: u64) -> OutgoingState {
     }
 }
 
-/// What happened to an incoming state.
+/// The outcome of an incoming snapshot transfer.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum TransferOutcome {
     Whole { entries: u64, index: u64 },

@@ -1,4 +1,4 @@
-//! A disk that accepts a write and never finishes it.
+//! Tests the watchdog with a disk that accepts a write and never finishes it.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! However large a state is, and however much waits for a dead member, the use of memory is limited.
+//! Tests that memory stays bounded during a large snapshot transfer, and while messages queue for a dead member.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! The spec reports of a target while it runs, each as soon as it counts.
+//! Streams a running target's spec reports, each as soon as it is final.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use super::{Origin, TargetReport};
 use crate::handle::Handle;
 use crate::render::{FileError, parse_run_spec, read_payload};
 
-/// Gives each report of a target once. Its calls read the disk, and only work while the ledger is open.
+/// Yields each report of a target once. Its methods read the disk, and only work while the ledger is open.
 #[derive(Clone, Debug)]
 pub struct Feed {
     ledger: Handle,
@@ -23,10 +23,10 @@ pub struct Feed {
     sent: BTreeSet<PayloadRef>,
 }
 
-/// What comes next.
+/// One item of a [`Feed`].
 #[derive(Clone, Copy, Debug)]
 pub enum Piece<'a> {
-    /// The suite is known. This is the first piece.
+    /// The report so far, once the suite is discovered. This is always the first item.
     Begin(&'a TargetReport),
     /// The JSON of a spec report. Specs that are not selected come first.
     Spec(&'a [u8]),
@@ -41,7 +41,7 @@ impl Feed {
         Self { ledger: ledger.clone(), applied, run, target, groups: None, sent }
     }
 
-    /// Passes on what is new.
+    /// Passes new items to `emit`.
     ///
     /// # Errors
     /// If something stored cannot be read.
@@ -71,7 +71,7 @@ impl Feed {
             | Item::Spec { payload, .. } => Some(payload),
             _ => None,
         });
-        // In the order in which they came.
+        // The set sorts the reports into arrival order.
         for reference in
             received.filter(|reference| self.sent.insert(*reference)).collect::<BTreeSet<_>>()
         {
@@ -80,7 +80,7 @@ impl Feed {
         Ok(())
     }
 
-    /// Passes on the rest, with the specs that left no report, and gives the whole report.
+    /// Emits the remaining items, including specs that left no report, and returns the whole report.
     ///
     /// # Errors
     /// If the suite is not known, or something stored cannot be read.

@@ -1,5 +1,5 @@
-//! The storage engine in use: sled 0.34, as far as it can be relied on.
-//! `docs/decisions/0002-sled-durability.md` has the reasons for this file.
+//! The storage engine: sled 0.34, with workarounds for its durability and memory problems. See
+//! `docs/decisions/0002-sled-durability.md`.
 
 use std::fs::{self, File};
 use std::io;
@@ -18,15 +18,15 @@ use crate::store::layout::Key;
 /// would not help.
 const CACHE_BYTES: u64 = 16 << 20;
 
-/// How often each value is read. Only so do the reads of a leaf with some 16 values make sled evict what it
-/// kept before. Otherwise it keeps nearly everything that is read.
+/// Each value is read this many times, so that a leaf with about 16 values gets enough reads to trigger sled's cache
+/// eviction. Otherwise sled caches nearly everything that is read.
 const READS_PER_VALUE: usize = 4;
 
 /// How often sled's own thread collects garbage, in milliseconds. Flushes do not wait for it.
 const HOUSEKEEPING_MS: u64 = 1000;
 
-/// How long this process may still use the files of a store that it has just closed: sled's threads finish
-/// their work. Nobody else can use them, because we have the directory's own lock.
+/// How long to wait for sled's file lock, which the threads of a just-closed store may still hold. No other process can
+/// hold it, because this one has the directory's lock.
 const REOPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// An open database of sled with one tree in it.
@@ -40,7 +40,7 @@ pub(super) struct Sled {
 }
 
 impl Sled {
-    /// Opens the database in a directory that nobody else uses, or creates one.
+    /// Opens or creates the database. The caller must have exclusive use of the directory.
     pub(super) fn open(log: &Path) -> Result<Self, EngineError> {
         remove_unfinished_snapshots(log)?;
         let config = sled::Config::new()
@@ -58,7 +58,7 @@ impl Sled {
                 Err(EngineError::Locked) if Instant::now() < until => {
                     thread::sleep(REOPEN_TIMEOUT / 500)
                 }
-                // Any other obstacle is in its files: only this function chooses its settings.
+                // The settings are fixed, so any other error comes from sled's files.
                 Err(EngineError::Other(e)) => return Err(EngineError::Damaged(e.to_string())),
                 opened => break opened?,
             }
@@ -147,7 +147,7 @@ fn remove_unfinished_snapshots(log: &Path) -> Result<(), EngineError> {
     Ok(())
 }
 
-/// Calls the engine. With damaged files it returns errors or panics, depending on where it fails.
+/// Calls sled, and converts both its errors and its panics, either of which damaged files can cause.
 fn catch_sled_failures<T>(
     path: &Path,
     call: impl FnOnce() -> sled::Result<T>,

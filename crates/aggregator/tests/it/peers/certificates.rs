@@ -1,4 +1,4 @@
-//! Who may send: aggregators, and each for itself if its certificate says which one it is.
+//! Tests that only aggregators may send Raft messages, and only as the member that their certificate names.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Messages between members, and what happens to them when the network fails.
+//! Tests the delivery of Raft messages between aggregators, including network failures.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! What no member sends is refused, and the error says why.
+//! Tests that invalid messages and snapshots are refused with a clear error.
 
 use bytes::Bytes;
 use multibeam_aggregator::peers::PeerEvent;

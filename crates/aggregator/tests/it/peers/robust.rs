@@ -1,4 +1,4 @@
-//! Damaged messages are read or refused, and nothing else happens.
+//! Tests that corrupt peer messages are either parsed or refused, and never cause a panic.
 
 use std::collections::BTreeMap;
 

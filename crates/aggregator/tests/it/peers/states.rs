@@ -1,4 +1,4 @@
-//! States between members, and what happens to them when something fails.
+//! Tests snapshot transfers between aggregators, including failures.
 
 use std::sync::Arc;
 
