@@ -1,6 +1,8 @@
-//! What a run stores after discovery: the catalog, and the report of the dry run, which has Ginkgo's own
-//! reports of all specs that never run. It is a single text: a line with the length of the catalog in
-//! bytes, the JSON of the catalog, and the JSON of the dry run.
+//! Encodes and decodes the result of spec discovery, which a run stores before it starts any spec.
+//!
+//! The record has the catalog (the suite's specs and their execution groups) and the report of Ginkgo's dry run, which
+//! supplies the reports of specs that never run. The encoding is a line with the catalog's length in bytes, then the
+//! catalog's JSON, then the dry run's JSON.
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -8,14 +10,14 @@ use thiserror::Error;
 use crate::catalog::{Catalog, ReadError};
 use crate::dryrun::{DryRun, DryRunError};
 
-/// A target's admission to a run.
+/// The discovery results that are stored when a target (a cluster configuration under test) is admitted to a run.
 #[derive(Clone, Debug)]
 pub struct Admission {
     /// The suite's specs and groups.
     pub catalog: Catalog,
     /// The specs of the dry run, in the order of the catalog.
     pub dry_run: DryRun,
-    /// The report of the dry run, as the suite wrote it. `dry_run` shares its memory.
+    /// The dry run's JSON report, as the suite wrote it. The raw reports in `dry_run` are slices of this buffer.
     pub report: Bytes,
 }
 
@@ -34,7 +36,7 @@ pub enum AdmissionError {
 }
 
 impl Admission {
-    /// The admission as it is stored. `dry_run` is the JSON report of the dry run, as the suite wrote it.
+    /// Encodes an admission for storage. `dry_run` is the dry run's JSON report, as the suite wrote it.
     #[must_use]
     pub fn encode(catalog: &Catalog, dry_run: &[u8]) -> Vec<u8> {
         let catalog = catalog.to_json();

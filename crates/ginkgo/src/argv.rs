@@ -1,4 +1,5 @@
-//! Makes the command lines of suite binaries.
+//! Builds the command lines of Ginkgo suite binaries, for running specs and for discovery. Discovery lists the specs
+//! with a dry run, or with a [probe](crate::probe): a parallel run that skips every spec.
 //!
 //! If a flag is repeated, Go's flag package uses the last value, and it stops at the first word that is not
 //! a flag. So our own flags come first, and users cannot set them again.
@@ -18,16 +19,16 @@ pub use patterns::{quote_meta, skip_exactly};
 
 pub use self::filters::Filters;
 
-/// Most bytes of an argument. Linux accepts 128 KiB, including the final zero byte; this leaves some room.
+/// Maximum length of an argument, in bytes. Linux accepts 128 KiB, including the final NUL; this leaves a margin.
 pub const MAX_ARGUMENT: usize = 100 * 1024;
 
 /// Time limit for the whole suite. Ginkgo's own default of one hour is too short for a conformance run.
 pub const DEFAULT_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Matches nothing, because every text begins with the suite description.
+/// A pattern that matches no spec, because every spec text starts with the suite description.
 const MATCHES_NOTHING: &str = "^multibeam selects nothing$";
 
-/// Flags that only this program sets, including Ginkgo's deprecated spellings.
+/// Flags that only Multibeam may set, including Ginkgo's deprecated spellings.
 const RESERVED_FLAGS: [&str; 18] = [
     "ginkgo.seed",
     "ginkgo.randomize-all",
@@ -49,8 +50,8 @@ const RESERVED_FLAGS: [&str; 18] = [
     "test.parallel",
 ];
 
-/// Flags that select specs. The processes of a run get them from the configuration of the dry run, which
-/// includes what the suite adds itself. So the user's flags are left out there.
+/// Flags that select specs. The processes that run specs get these filters as the dry run reported them, because the
+/// suite may add filters to the user's.
 const FILTER_FLAGS: [&str; 6] = [
     "ginkgo.focus",
     "ginkgo.skip",
@@ -90,7 +91,7 @@ pub struct SuiteOptions {
     pub skip: Vec<String>,
     /// The value of `--ginkgo.label-filter`.
     pub label_filter: Option<String>,
-    /// The value of `--ginkgo.timeout`. It begins for each process when that process starts.
+    /// The value of `--ginkgo.timeout`, which each process measures from its own start.
     pub timeout: Duration,
     /// Whether to set `--ginkgo.randomize-all`. The suite can also do that itself.
     pub randomize_all: bool,
@@ -111,10 +112,10 @@ impl Default for SuiteOptions {
     }
 }
 
-/// Why the command line cannot be made.
+/// Why the command line cannot be built.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum ArgvError {
-    /// The user set a flag that this program sets itself.
+    /// The user set a flag that is reserved for Multibeam.
     #[error(
         "expected arguments of the suite without --{flag}, which is set for each process (hint: remove it; the run file has keys for focus, skip, label filter, timeout, and seed)"
     )]
@@ -148,7 +149,7 @@ pub enum ArgvError {
     },
 }
 
-/// What to do with a flag of the user.
+/// How to handle a user-supplied flag.
 #[derive(Clone, Copy)]
 enum FlagAction<'a> {
     /// Keep the flag as it was written.
@@ -161,16 +162,16 @@ enum FlagAction<'a> {
     Drop,
 }
 
-/// A process of a session.
+/// The settings for one suite process in a parallel Ginkgo run.
 #[derive(Debug, Clone)]
 pub struct Process<'a> {
     /// The process's number, from 1.
     pub process: u32,
-    /// The number of processes that the process is told. With less than 2, Ginkgo does not use a server.
+    /// The value of `--ginkgo.parallel.total`. Below 2, Ginkgo does not use a server.
     pub total: u32,
     /// URL of the process's server, without a slash at the end.
     pub host: &'a str,
-    /// Seed of the target.
+    /// The random seed, which is the same for all processes.
     pub seed: i64,
     /// Whether to shuffle all specs, according to the dry run.
     pub randomize_all: bool,
@@ -214,7 +215,7 @@ impl SuiteOptions {
         self.discovery_args(mode_args, seed)
     }
 
-    /// The arguments of the process of a quiet probe: process 1 of 2, with the user's filters.
+    /// The arguments of a quiet probe, which lists specs without running them: process 1 of 2, with the user's filters.
     pub fn quiet_probe(&self, host: &str, seed: i64) -> Vec<String> {
         let mode_args = [
             "--ginkgo.parallel.process=1".to_owned(),
@@ -231,8 +232,8 @@ impl SuiteOptions {
         Self { skip: vec![".".to_owned()], ..self.clone() }
     }
 
-    /// The user's setting for how output is captured, if there is one. Discovery uses Ginkgo's default
-    /// instead, which can be seen from outside.
+    /// The user's `--ginkgo.output-interceptor-mode`, if set. Discovery uses Ginkgo's default mode instead, in which it
+    /// can observe whether output is being captured.
     pub fn interceptor_mode(&self) -> Option<String> {
         let args = self.user_args(|name| {
             if name == INTERCEPTOR_MODE_FLAG { FlagAction::Join } else { FlagAction::Keep }
@@ -262,7 +263,7 @@ impl SuiteOptions {
     ) -> Vec<String> {
         let mut args: Vec<String> = mode_args.into_iter().collect();
         args.push("--ginkgo.noColor".to_owned());
-        // Always the same, so that any other timeout must come from the suite itself.
+        // Discovery always passes the default timeout, so any other value in the report was set by the suite's code.
         args.push(format!("--ginkgo.timeout={}s", DEFAULT_TIMEOUT.as_secs()));
         args.extend(self.selection_args(seed, &OUTPUT_FLAGS));
         args
@@ -294,7 +295,8 @@ impl SuiteOptions {
         args
     }
 
-    /// The arguments of the process of a plain probe: process 1 of 2, which does not select any spec.
+    /// The arguments of a plain probe, the fallback if a quiet probe is impossible: process 1 of 2, with a focus that
+    /// matches no spec.
     pub fn plain_probe(&self, host: &str, seed: i64, randomize_all: bool) -> Vec<String> {
         let filters = Filters { focus: vec![MATCHES_NOTHING.to_owned()], ..Filters::default() };
         self.process(&Process {
@@ -309,7 +311,7 @@ impl SuiteOptions {
         })
     }
 
-    /// The arguments of a process of a session.
+    /// The arguments of a suite process that runs specs.
     pub fn process(&self, process: &Process<'_>) -> Vec<String> {
         let mut args = vec![
             format!("--ginkgo.parallel.process={}", process.process),
@@ -324,7 +326,8 @@ impl SuiteOptions {
         }
         let filters = process.filters;
         push_repeated_flag(&mut args, "focus", &filters.focus);
-        // Ginkgo joins patterns with `|`. An empty one skips nothing alone, but everything beside others.
+        // Ginkgo joins skip patterns with `|`. An empty pattern alone skips nothing, but joined with others it skips
+        // everything.
         if filters.skip != [""] || process.not_here.is_empty() {
             push_repeated_flag(&mut args, "skip", &filters.skip);
         }

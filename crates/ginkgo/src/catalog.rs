@@ -1,5 +1,8 @@
-//! The result of discovery: all specs of a suite, the execution groups of a parallel run, and the serial
-//! groups. Two catalogs of the same binary, arguments, and seed are equal.
+//! The catalog of a Ginkgo suite: all its specs, and its parallel and serial execution groups. A group is the unit of
+//! scheduling: one spec, or all specs of an Ordered container.
+//!
+//! A catalog combines a dry run, which lists the specs, with a probe: a parallel run that skips every spec, and so
+//! reveals the groups. Two catalogs of the same binary, arguments, and seed are equal.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +30,8 @@ pub const FORMAT: u32 = 1;
 #[serde(transparent)]
 pub struct SpecIndex(pub u32);
 
-/// Position of a group in [`Catalog::groups`], which is also the index that `/counter` returns.
+/// Position of a group in [`Catalog::groups`]. A suite process gets this index when it asks Ginkgo's `/counter`
+/// endpoint for work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct GroupIndex(pub u32);
@@ -43,7 +47,7 @@ pub struct SerialIndex(pub u32);
 pub enum Placement {
     /// The spec runs in any process, as part of this execution group.
     Parallel(GroupIndex),
-    /// The spec runs in process 1 of a session, while nothing else runs on its cluster.
+    /// The spec runs in Ginkgo's process 1, while nothing else runs on its cluster.
     Serial(SerialIndex),
 }
 
@@ -93,7 +97,8 @@ impl Spec {
 pub struct RequiredTest {
     /// The full text of its spec.
     pub text: String,
-    /// The release that promoted it, and those that changed it later: `v1.9, v1.18`.
+    /// The release that added the test to the conformance suite, and later releases that changed the test:
+    /// `v1.9, v1.18`.
     pub release: String,
     /// What the test demands of a cluster. Workers of earlier versions do not send it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -103,7 +108,7 @@ pub struct RequiredTest {
 /// Everything that is known about a suite before it runs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Catalog {
-    /// [`FORMAT`].
+    /// The version of the stored format; see [`FORMAT`].
     pub format: u32,
     /// SHA-256 of the binary, in lower-case hexadecimal digits.
     pub suite_digest: String,
@@ -117,7 +122,7 @@ pub struct Catalog {
     pub ginkgo: GinkgoVersion,
     /// The output of `--version`, if it looks like a version (`v1.36.2`).
     pub suite_version: Option<String>,
-    /// First argument of RunSpecs().
+    /// First argument of `RunSpecs()`.
     pub suite_description: String,
     /// Working directory of the dry run.
     pub suite_path: String,
@@ -137,8 +142,8 @@ pub struct Catalog {
     /// of earlier versions do not send it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub required_tests: Vec<RequiredTest>,
-    /// What the suite sets in its own code, in words; see
-    /// [`own_settings`](crate::own_settings::own_settings). Workers of earlier versions do not send it.
+    /// Descriptions of the settings that the suite overrides in its code; see
+    /// [`own_settings`](crate::own_settings::own_settings). Workers of earlier versions do not send them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub own_settings: Vec<String>,
     /// The seed that the suite's own code sets, whatever the arguments say. Workers of earlier versions do
@@ -147,7 +152,7 @@ pub struct Catalog {
     pub own_seed: Option<i64>,
 }
 
-/// The parts of a catalog.
+/// The discovery results from which a catalog is built.
 #[derive(Debug)]
 pub struct CatalogInputs<'a> {
     /// SHA-256 of the binary, in lower-case hexadecimal digits.
@@ -160,15 +165,15 @@ pub struct CatalogInputs<'a> {
     pub ginkgo: GinkgoVersion,
     /// The output of `--version`, if it looks like a version.
     pub suite_version: Option<String>,
-    /// The output of `--list-conformance-tests`, if it is such a list.
+    /// The tests that `--list-conformance-tests` printed, if the suite supports that flag.
     pub required_tests: Vec<RequiredTest>,
-    /// What the suite sets in its own code.
+    /// Descriptions of the settings that the suite overrides in its code.
     pub own_settings: Vec<String>,
     /// The dry run.
     pub dry_run: &'a DryRun,
     /// The probe, with the same seed and the dry run's `randomize_all_specs`.
     pub probe: &'a ProbeOutcome,
-    /// The serial specs that are neighbours in every order.
+    /// The pairs of serial specs that are adjacent in every shuffled order.
     pub lasting: &'a Neighbours,
 }
 
@@ -291,7 +296,7 @@ impl Catalog {
         self.specs.iter().filter(|spec| spec.is_selected()).count()
     }
 
-    /// Patterns for `--ginkgo.skip` with which a process 1 runs only these serial groups.
+    /// Patterns for `--ginkgo.skip` that make process 1 run only these serial groups.
     ///
     /// # Errors
     /// [`ArgvError::TooLong`] if a text does not fit into an argument.
@@ -320,15 +325,15 @@ impl Catalog {
             .collect()
     }
 
-    /// Whether a selected spec is left for a process 1 that skips all serial groups.
+    /// Whether process 1 still has a selected spec if it skips all serial groups.
     #[doc(hidden)]
     pub fn has_spec_beside_serial_skips(&self) -> bool {
         let texts = self.selected_serial_texts(|_| true);
         self.specs.iter().any(|spec| spec.is_selected() && !texts.contains(&spec.match_text()))
     }
 
-    /// A text that one of these groups has too is left out. So a spec may run again beside its twin, or that one
-    /// would never run.
+    /// The texts of the selected serial specs outside `groups_to_run`. A text that a spec in `groups_to_run` shares is
+    /// omitted, because skipping by that text would skip both specs. A spec may then run twice.
     fn serial_texts_to_skip(&self, groups_to_run: &BTreeSet<SerialIndex>) -> BTreeSet<String> {
         let others = self.selected_serial_texts(|index| !groups_to_run.contains(&index));
         &others - &self.selected_serial_texts(|index| groups_to_run.contains(&index))

@@ -1,51 +1,52 @@
-//! Facts for which Ginkgo's reports have no field, so that they are stored as messages. Stored reports have these words.
+//! Ginkgo's reports have no field for some spec outcomes, such as a crash. This module encodes those outcomes in
+//! failure messages, and parses them back. Stored reports depend on the exact wording.
 
 mod methods;
 
 use crate::report::{FailedProcess, SpecSummary};
 use crate::spec::SpecState;
 
-/// The message of a spec after one of its group that has crashed.
+/// The message of a spec that was skipped because an earlier spec in its Ordered container crashed.
 pub const SKIPPED_AFTER_CRASH_MESSAGE: &str =
     "Spec skipped because an earlier spec in its group ended the process";
 
-/// How the message of a spec begins that its run did not get to.
+/// Message prefix for a spec that the run never reached.
 const NOT_RUN_PREFIX: &str = "not run: ";
 
-/// How the message of a spec begins whose process has crashed.
+/// Message prefixes for a spec whose process crashed.
 const CRASH_PREFIXES: [&str; 2] =
     ["its process ended before its suite", "its process cannot report"];
 
-/// How the messages begin of the specs that a failure in their Ordered container has kept from running.
+/// Message prefixes for a spec that was skipped after a failure in its Ordered container.
 const HELD_BACK_PREFIXES: [&str; 2] =
     ["Spec skipped because an earlier spec", "Spec skipped because a BeforeAll node failed"];
 
-/// Ginkgo's message for the spec that runs when the time of the whole suite is up.
+/// Ginkgo's message for the spec that is running when the suite times out.
 const SUITE_TIMEOUT_MESSAGE: &str = "A suite timeout occurred";
 
-/// What became of a spec.
+/// A spec's outcome, derived from its state and its failure message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SpecDisposition {
-    /// It is pending, or was not selected.
+    /// The spec is pending, or was not selected.
     Unselected,
-    /// It passed.
+    /// The spec passed.
     Passed,
-    /// It skipped itself.
+    /// The spec skipped itself.
     Skipped,
-    /// It ran to its end, and failed.
+    /// The spec ran to completion and failed.
     Failed,
-    /// It ended its process.
+    /// The spec crashed its process.
     Crashed,
-    /// It was interrupted, aborted its suite, or met the suite's time limit.
+    /// The spec was interrupted, aborted its suite, or hit the suite timeout.
     CutShort,
-    /// A failure in its Ordered container kept it from running.
+    /// A failure in the spec's Ordered container kept it from running.
     HeldBack,
-    /// Its run did not get to it.
+    /// The run never reached the spec.
     NotRun,
 }
 
 impl SpecDisposition {
-    /// Reads the report of a spec.
+    /// Classifies a spec by its report.
     pub fn from_summary(spec: &SpecSummary) -> Self {
         let message = spec.failure_message.as_deref().unwrap_or_default();
         let has_crashed = CRASH_PREFIXES.iter().any(|prefix| message.starts_with(prefix));
@@ -61,7 +62,7 @@ impl SpecDisposition {
         }
     }
 
-    /// Reads the message of a skipped spec.
+    /// Classifies a skipped spec by its message.
     pub fn from_skip_message(message: &str) -> Self {
         if HELD_BACK_PREFIXES.iter().any(|prefix| message.starts_with(prefix)) {
             Self::HeldBack
@@ -77,7 +78,7 @@ impl SpecDisposition {
         matches!(self, Self::HeldBack | Self::NotRun)
     }
 
-    /// Whether it makes a suite fail.
+    /// Whether this outcome fails the suite.
     pub fn is_failure(self) -> bool {
         matches!(self, Self::Failed | Self::Crashed | Self::CutShort)
     }
@@ -88,23 +89,23 @@ pub fn not_run_message(reason: &str) -> String {
     format!("{NOT_RUN_PREFIX}{reason}")
 }
 
-/// Whether Multibeam has written this reason for the failure of a suite. Its reports name each selected spec, also
-/// those that did not run.
+/// Whether Multibeam wrote this suite failure reason. Multibeam's reports list every selected spec, including those
+/// that did not run.
 pub fn is_multibeam_reason(reason: &str) -> bool {
     [NOT_RUN_PREFIX, " lost for good", " failed outside of specs"]
         .iter()
         .any(|phrase| reason.contains(phrase))
 }
 
-/// The first line of the message of a spec that is [`SpecDisposition::Crashed`]. It lacks the number of the process, so that
+/// The first line of the message of a spec that is [`SpecDisposition::Crashed`]. It omits the process number, so that
 /// the same crash has the same message in every run.
 pub fn crash_message(process: &FailedProcess) -> String {
     format!("its process {}", FailedProcess::how(FailedProcess::NAME, &process.reason))
 }
 
 impl FailedProcess {
-    /// The part of the message that distinguishes two such failures: all of it except the process. Empty
-    /// for other reports.
+    /// Extracts the cause from a failed process's message, by removing the leading process name and number. `name` is
+    /// the report's name; the result is empty unless it is [`Self::NAME`].
     #[must_use]
     pub fn how<'a>(name: &str, message: &'a str) -> &'a str {
         let after_name = message.strip_prefix(Self::NAME).filter(|_| name == Self::NAME);

@@ -1,20 +1,20 @@
-//! Combines quiet probes. They show everything that a dry run would, and which serial specs must stay
-//! together.
+//! Infers a Ginkgo suite's spec order, and which serial specs must stay together, from probes: runs of the suite that
+//! list its specs without running them.
 
 use crate::order::{Containers, Order, OrderInferenceError, explanations};
 use crate::probe::ProbeOutcome;
 use crate::serial::{Neighbours, StablePairSearch};
 
-/// Most probes of a suite. One is enough for nearly all suites that shuffle all specs, and two for the
-/// others. If a suite has only a handful of specs, different orders can look the same. The result is then
-/// wrong for one in hundreds of tiny suites, but in a way that does no harm.
+/// Maximum number of probes per suite. Nearly all suites need one probe if they shuffle all specs, and two otherwise.
+/// In a tiny suite, different shuffles can give the same order. So for one in hundreds of tiny suites, the result is
+/// harmlessly wrong.
 pub const MAX_PROBES: usize = 10;
 
 /// The earlier name of [`MAX_PROBES`].
 #[deprecated(note = "use `MAX_PROBES`")]
 pub const MOST: usize = MAX_PROBES;
 
-/// What follows from the probes of a suite.
+/// The spec order inferred from a suite's probes.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Conclusion {
     /// The order in which a single process runs the specs, as positions in [`ProbeOutcome::specs`] of the
@@ -24,11 +24,12 @@ pub struct Conclusion {
     pub lasting: Neighbours,
 }
 
-/// Draws the conclusion. The first probe had the arguments of the run, with `seed`. The others had the
-/// following seeds, and the argument to shuffle all groups. The suite's own code may have overridden both.
+/// Infers the spec order. The first probe must have used the run's arguments and `seed`. Later probes must have used
+/// `--ginkgo.randomize-all` and `seed + 1`, `seed + 2`, and so on. The suite's code may have overridden either setting.
 ///
 /// # Errors
-/// [`OrderInferenceError`] if the probes are not enough.
+/// [`OrderInferenceError::Open`] if another probe is needed, and [`OrderInferenceError::Unknown`] if probes cannot
+/// reveal the order.
 pub fn conclude(seed: i64, probes: &[ProbeOutcome]) -> Result<Conclusion, OrderInferenceError> {
     if !probes.first().is_some_and(ProbeOutcome::is_selection_reliable) {
         return Err(OrderInferenceError::Unknown);
@@ -41,7 +42,7 @@ pub fn conclude(seed: i64, probes: &[ProbeOutcome]) -> Result<Conclusion, OrderI
     let is_last = is_last_probe(&orders);
     let mut conclusions =
         guesses.iter().map(|ordered| conclude_assuming(seed, probes, &orders, ordered));
-    // The first one keeps the most specs together.
+    // Each guess is a set of containers that may be Ordered. The first guess keeps the most specs together.
     match conclusions.next().unwrap_or(Err(OrderInferenceError::Unknown)) {
         Ok(first) if is_last || conclusions.all(|other| other.as_ref() == Ok(&first)) => Ok(first),
         Err(OrderInferenceError::Unknown) => conclude_from_reported_order(probes),
@@ -78,7 +79,8 @@ fn conclude_assuming(
     let mut stable_pairs = StablePairSearch::new(stable_pairs);
     if has_several_serial_specs(probe) {
         while let Some(number) = stable_pairs.next() {
-            // It may also prevent shuffling within containers, which the probes with that argument show.
+            // The suite may also disable shuffling within containers, which probes with `--ginkgo.randomize-all`
+            // reveal.
             let neighbours = match last.shuffle() {
                 (_, false) if orders.len() > 1 => last.neighbours_in_containers(nth_seed(number)),
                 _ => last.neighbours(ordered, nth_seed(number))?,
@@ -89,9 +91,8 @@ fn conclude_assuming(
     Ok(Conclusion { alone: single_process_order, lasting: stable_pairs.pairs() })
 }
 
-/// The conclusion for an order that Ginkgo's rules do not explain, because releases before 2.34 do not
-/// report priorities. It uses the groups in the order in which they were reported, and finds neighbours in
-/// the orders of the probes.
+/// The fallback for an order that Ginkgo's rules do not explain, because releases before 2.33.1 do not report
+/// priorities. It keeps the groups in their reported order, and finds adjacent serial specs by comparing the probes.
 fn conclude_from_reported_order(
     probes: &[ProbeOutcome],
 ) -> Result<Conclusion, OrderInferenceError> {

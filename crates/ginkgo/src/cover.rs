@@ -1,4 +1,4 @@
-//! Go's coverage profiles, and their sum as `ginkgo -p` writes it.
+//! Merges Go coverage profiles as `ginkgo -p` does.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -15,7 +15,7 @@ pub enum CoverError {
         /// The line, from 1.
         line: usize,
     },
-    /// The profiles are of binaries that count in different ways.
+    /// The profiles have different coverage modes.
     #[error("expected coverage profiles of one mode (hint: give each target its own file)")]
     Modes,
 }
@@ -23,7 +23,7 @@ pub enum CoverError {
 /// A block of code: its file, the line and column of its start and of its end, and its number of statements.
 type Block<'a> = (&'a str, [u32; 5]);
 
-/// The sum of profiles, sorted by file and place. An empty text counts as no profile.
+/// Merges profiles, with blocks sorted by file and position. Empty texts are ignored.
 ///
 /// # Errors
 /// [`CoverError`].

@@ -11,7 +11,7 @@ use thiserror::Error;
 
 pub use crate::compat::dryrun_names::*;
 use crate::probe::{ListedSpec, ProbeOutcome};
-pub use crate::protocol::{PreRunStats, SuiteHeader}; // Their earlier place.
+pub use crate::protocol::{PreRunStats, SuiteHeader}; // Re-exported for compatibility.
 use crate::spec::{SpecHeader, SpecState};
 
 /// Why a dry run cannot be read.
@@ -74,7 +74,7 @@ impl PlannedSpec {
 }
 
 impl DryRun {
-    /// Reads the JSON report of a dry run. The raw reports share its memory.
+    /// Parses the JSON report of a dry run. The raw spec reports are slices of `file`.
     ///
     /// # Errors
     /// [`DryRunError`].
@@ -106,10 +106,10 @@ impl DryRun {
     }
 }
 
-/// Makes the report that a dry run would write from a quiet probe. `single_process_order` has the positions of its specs
-/// in the order in which a single process would run them. Suite nodes, and anything that reporting nodes
-/// add, are left out. `interceptor_mode` is the user's setting (see
-/// [`SuiteOptions::interceptor_mode`](crate::argv::SuiteOptions::interceptor_mode)).
+/// Builds a dry run's report from a probe: a parallel run that lists the specs without running any node.
+/// `single_process_order` has the indexes of the probe's specs in the order in which a single process would run them.
+/// Suite nodes, and anything that reporting nodes add, are left out. `interceptor_mode` is the user's
+/// `--ginkgo.output-interceptor-mode`.
 ///
 /// # Errors
 /// If a report is not as Ginkgo sends it.
@@ -138,7 +138,7 @@ pub fn report_from_probe(
     Ok(serde_json::to_vec(&[fields])?.into())
 }
 
-/// The report of a spec, with the few values that are different in a dry run.
+/// Rewrites the few values in a spec's report that differ in a dry run.
 fn dry_run_spec_report(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError> {
     #[derive(Deserialize)]
     #[serde(rename_all = "PascalCase")]
@@ -152,7 +152,7 @@ fn dry_run_spec_report(listed: &ListedSpec) -> Result<Box<RawValue>, DryRunError
     let fields: RewrittenFields<'_> = serde_json::from_str(text)?;
     let state = match (listed.selected, listed.header.state) {
         (true, _) => Some("\"passed\""),
-        // The report comes from a discovery with other filters.
+        // The report is reused from an earlier listing, whose filters selected the spec.
         (false, SpecState::Passed) => Some("\"skipped\""),
         (false, _) => None,
     };

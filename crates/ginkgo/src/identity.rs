@@ -1,4 +1,4 @@
-//! The identities of the specs in catalogs and reports.
+//! Derives spec ids from a suite's catalog (its list of specs) and from spec reports.
 
 use multibeam_model::spec_id::{SpecId, SpecList};
 
@@ -7,7 +7,8 @@ use crate::report::SpecSummary;
 use crate::spec::match_text;
 
 impl Catalog {
-    /// All specs, in the order of [`Catalog::specs`], with their Ordered containers.
+    /// The ids of all specs, in the order of [`Catalog::specs`]. The list also records which specs share an Ordered
+    /// container.
     #[doc(hidden)]
     pub fn spec_list(&self) -> SpecList {
         let specs = self.specs.iter().map(|spec| SpecId::new(spec.match_text(), &spec.labels));

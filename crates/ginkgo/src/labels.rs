@@ -1,4 +1,4 @@
-//! Applies a label filter that Ginkgo has accepted.
+//! Evaluates Ginkgo label filter expressions. It assumes that Ginkgo has already validated them.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ const DELIMITERS: [char; 7] = ['&', '|', '!', ',', '(', ')', '/'];
 /// The deepest nesting of groups and negations.
 const MAX_DEPTH: usize = 100;
 
-/// Whether a filter selects a spec with these labels; `None` if it is not understood.
+/// Whether `filter` selects a spec with these labels; `None` if the filter cannot be parsed.
 #[must_use]
 pub fn filter_matches(filter: &str, labels: &[String]) -> Option<bool> {
     let mut evaluator = FilterEvaluator { unparsed: filter, labels };

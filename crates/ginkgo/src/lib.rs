@@ -4,9 +4,9 @@
 //! This crate only computes. It uses no clocks, files, processes, sockets, or async runtime. The worker
 //! starts the processes and serves their connections, and asks this crate how to answer.
 //!
-//! A suite goes through these modules: [`argv`] makes the command lines of the dry run and of the probe,
-//! [`dryrun`] reads the result of the first, [`probe`] answers the requests of the second, and [`catalog`]
-//! combines both into the result of discovery. During a run, [`protocol`] reads requests and writes answers.
+//! A suite goes through these modules: [`argv`] builds the command lines, [`dryrun`] parses the dry run's report,
+//! [`probe`] answers the probe's requests, and [`catalog`] combines both into the result of discovery. During a run,
+//! [`protocol`] parses requests and encodes responses.
 
 pub mod admission;
 pub mod argv;

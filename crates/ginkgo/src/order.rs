@@ -1,10 +1,10 @@
 //! Computes the order in which a suite runs its specs, by Ginkgo's own rules.
 //!
-//! Process 1 of a parallel run reports two lists: the groups that any process can run, and the serial
-//! specs, without saying which of these form a group. Two things remain unknown: how a single process would
-//! mix both lists, and their order with other seeds. Both follow from how Ginkgo orders specs: it sorts the
-//! groups by location and text, and shuffles them with the seed. So a guess about the serial groups is
-//! right if it results in the two lists that were reported.
+//! A *group* is one spec, or all specs of an Ordered container. Process 1 of a parallel run reports two lists: the
+//! parallel groups, and the serial specs without their grouping. Two things remain unknown: how a single process would
+//! interleave the lists, and the order with other seeds. Both follow from how Ginkgo orders specs: it sorts the groups
+//! by location and text, and shuffles them with the seed. So a guess about which serial containers are Ordered is right
+//! if it reproduces both lists.
 
 mod ranks;
 mod shuffle;
@@ -27,21 +27,21 @@ use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::serial::Neighbours;
 use crate::spec::{CodeLocation, SpecHeader};
 
-/// How many groups are sorted in total to try guesses. This is enough for 128 guesses about a suite of
-/// Kubernetes' size, and for all about a small one.
+/// Limit on the total number of groups sorted while testing guesses. It allows 128 guesses for a suite of Kubernetes'
+/// size, and all guesses for a small one.
 const MAX_GROUPS_SORTED: usize = 1 << 20;
 
-/// A node of the suite: the path of `depth` nodes that leads to it, taken from a spec below it.
+/// A node in the suite's spec tree, identified by the first `depth` nodes on the path to a spec below it.
 #[derive(Debug, Clone, Copy)]
 pub struct Node<'a> {
     spec: &'a SpecHeader,
     depth: usize,
 }
 
-/// What Ginkgo shuffles: a spec, or all specs of an Ordered container.
+/// Ginkgo's unit of shuffling: a spec, or all specs of an Ordered container.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 struct Group {
-    /// The group's position after sorting. It is the same for groups that only Ginkgo can distinguish.
+    /// The group's position after sorting. Groups with the same locations and texts share a rank.
     rank: usize,
     /// The rank of the outermost node around the group.
     outermost: usize,
@@ -59,7 +59,7 @@ impl Group {
     }
 }
 
-/// What a probe reveals about the order of a suite.
+/// A suite's spec order, as observed by one probe (a run that lists the specs without running them).
 #[derive(Clone, Debug)]
 pub struct Order<'a> {
     seed: i64,
@@ -87,8 +87,8 @@ pub type Containers<'a> = BTreeSet<Node<'a>>;
 impl<'a> Order<'a> {
     /// Analyses what a probe reported.
     ///
-    /// Ginkgo reports priorities only since 2.34, but Kubernetes v1.36 already gives one to its slow specs. That is
-    /// assumed for a suite if it explains the order, and what was reported does not.
+    /// Ginkgo reports priorities only since 2.33.1, but Kubernetes v1.36 already prioritizes its slow specs. Slow specs
+    /// are assumed to have priority if that explains the order and the reported priorities do not.
     pub fn of(probe: &'a ProbeOutcome) -> Self {
         let is_slow = |spec: &SpecHeader| spec.labels().iter().any(|label| label == "Slow");
         let fits = |order: &Self| explanations(std::slice::from_ref(order)).is_ok();
@@ -172,7 +172,8 @@ impl<'a> Order<'a> {
     /// The order in which a single process would run the specs, as positions in [`ProbeOutcome::specs`].
     ///
     /// # Errors
-    /// [`OrderInferenceError`] if this depends on `ordered`, which is unknown, or contradicts what was reported.
+    /// [`OrderInferenceError`] if the set of Ordered containers is needed but unknown, or contradicts the reported
+    /// order.
     #[doc(hidden)]
     pub fn single_process_order(
         &self,
@@ -273,11 +274,11 @@ impl<'a> Order<'a> {
     }
 }
 
-/// All guesses about which serial containers are Ordered that explain every order, those with the most
-/// containers first. There is at least one.
+/// All guesses about which serial containers are Ordered that are consistent with every order. Guesses with more
+/// containers come first. The list is never empty.
 ///
 /// # Errors
-/// [`OrderInferenceError`] if there is none.
+/// [`OrderInferenceError`] if no guess is consistent.
 pub fn explanations<'a>(orders: &[Order<'a>]) -> Result<Vec<Containers<'a>>, OrderInferenceError> {
     // If only outermost nodes are shuffled, any guess fits.
     let mut orders = orders.iter().filter(|order| order.randomize_all);
@@ -343,8 +344,8 @@ fn sort_and_shuffle(mut groups: Vec<Group>, seed: i64, randomize_all: bool) -> V
     shuffled.into_iter().flatten().copied().collect()
 }
 
-/// Containers whose specs are all serial and follow one another, with the index of the first spec and their
-/// number. If several containers have the same specs, this is the innermost one.
+/// Containers whose specs are all serial and consecutive, each with its first spec's index and its spec count. Of
+/// several containers with the same specs, only the innermost is returned.
 fn serial_containers<'a>(
     listed: &[&'a ListedSpec],
     first_serial: usize,

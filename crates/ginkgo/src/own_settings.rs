@@ -1,4 +1,4 @@
-//! Finds the settings that a suite makes in its own code. The arguments do not show them, but they change
+//! Detects the Ginkgo settings that a suite overrides in its code. They are not on the command line, but they change
 //! which specs run, and how.
 
 use std::time::Duration;
@@ -9,7 +9,7 @@ use crate::argv::{DEFAULT_TIMEOUT, SuiteOptions, flake_attempts};
 use crate::dryrun::DryRun;
 use crate::report::SuiteConfig;
 
-/// The suite's own settings, each in words that can follow "the suite".
+/// Describes each setting that the suite overrides, as a phrase that can follow "the suite".
 #[must_use]
 pub fn own_settings(actual: &DryRun, requested: &SuiteOptions) -> Vec<String> {
     let config = &actual.suite.suite_config;

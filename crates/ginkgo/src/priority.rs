@@ -1,9 +1,9 @@
-//! Which parallel groups begin first, according to `SpecPriority`.
+//! Determines which parallel groups start first, according to Ginkgo's `SpecPriority` decorator. A *group* is one spec,
+//! or an Ordered container. A *probe* is a run of the suite that only lists its groups in order.
 //!
-//! Ginkgo has priorities since 2.27, but reports them only since 2.33.1. For the releases in between they are
-//! inferred from shuffled orders: groups that come before all others in every order have a higher priority.
-//! That never misses a priority. It may see one where there is none, and those groups then begin in an order
-//! that Ginkgo had.
+//! Ginkgo has priorities since 2.27, but reports them only since 2.33.1. For the releases in between they are inferred
+//! from shuffled orders: groups that come before all others in every order have a higher priority. This never misses a
+//! priority. After a false positive, the groups still start in an order that Ginkgo produced.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,18 +22,19 @@ use crate::version::Version;
 /// The key of an inferred priority in the dry run's report of a selected spec.
 pub(crate) const INFERRED_PRIORITY_KEY: &str = "MultibeamPriority";
 
-/// The number of groups above which one shuffled order without signs of priorities is trusted. A group with a priority
-/// is in its place by chance in one of this many orders.
+/// Above this many groups, one shuffled order without signs of priorities is trusted. The chance that the shuffle alone
+/// puts a prioritized group in the same position is then below one in this number.
 const SMALL_SUITE_MAX_GROUPS: usize = 100;
 
-/// The most shuffled orders of a suite with few groups. Two groups have the same order in all of them once in
-/// 512 times.
+/// Maximum number of shuffled orders to probe for a small suite. The chance that two groups keep their order in all of
+/// them is 1 in 512.
 const MAX_SHUFFLED_ORDERS: usize = 10;
 
-/// From this many groups on, listing all takes longer than another start.
+/// With this many groups or more, listing them all takes longer than starting the suite again.
 const LARGE_SUITE_MIN_GROUPS: usize = 1_000;
 
-/// How many groups are compared at each end. If half of all have a priority, each is in its place by chance every other time.
+/// How many groups are compared at each end of the order. If half of all groups have a priority, each comparison has a
+/// 50% chance of not revealing that.
 const GROUPS_PER_END: usize = 16;
 
 /// How many more probes with all groups shuffled are needed, each with a new seed.
@@ -50,7 +51,7 @@ pub fn is_hidden(ginkgo: Version) -> bool {
 /// selected specs. The other probes had the argument to shuffle all groups, each with another seed.
 ///
 /// # Errors
-/// [`MoreProbes`] if these are not enough.
+/// [`MoreProbes`] if `probes` are too few to decide.
 pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
     let priorities = infer_group_priorities(probes)?;
     let groups = probes.iter_mut().take(1).flat_map(|probe| &mut probe.parallel);
@@ -67,14 +68,14 @@ pub fn infer(probes: &mut [ProbeOutcome]) -> Result<(), MoreProbes> {
     Ok(())
 }
 
-/// The groups at both ends of a large suite, if it is shuffled and has no priorities. Any priority would move other
-/// groups there, so a probe of only these can rule priorities out.
+/// The groups that a large, shuffled suite runs first and last if it has no priorities. Any priority would move other
+/// groups to these positions, so probing only them can rule priorities out.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct BoundaryGroups(Vec<(u32, SpecKey)>);
 
 impl BoundaryGroups {
-    /// `None` if the suite is small, or its order cannot be computed.
+    /// Predicts the groups for `seed`. `None` if the suite is small, or its order cannot be computed.
     #[must_use]
     pub fn predict(first_probe: &ProbeOutcome, seed: i64) -> Option<Self> {
         let is_worthwhile = first_probe.parallel.len() >= LARGE_SUITE_MIN_GROUPS
@@ -85,13 +86,13 @@ impl BoundaryGroups {
         Some(Self(ends.map(|(index, spec)| (index, spec.key())).collect()))
     }
 
-    /// The probe that lists them.
+    /// A probe that lists only these positions.
     #[must_use]
     pub fn probe(&self) -> Probe {
         Probe::for_groups(self.0.iter().map(|(index, _)| *index).collect())
     }
 
-    /// Whether that probe has found them.
+    /// Whether the probe found exactly the predicted groups.
     #[must_use]
     pub fn are_confirmed_by(&self, probe: &ProbeOutcome) -> bool {
         let actual = probe.parallel.iter().filter_map(|group| Some(group.first()?.header.key()));
@@ -99,7 +100,7 @@ impl BoundaryGroups {
     }
 }
 
-/// Takes out of a spec's report what [`infer`] has written there.
+/// Removes the priority that [`infer`] added to a spec's report.
 pub(crate) fn remove_inferred_priority(listed: &mut ListedSpec) {
     let marked = listed.raw.strip_prefix(format!("{{\"{INFERRED_PRIORITY_KEY}\":").as_bytes());
     if let Some(fields) = marked.and_then(|rest| rest.splitn(2, |byte| *byte == b',').nth(1)) {
@@ -150,14 +151,14 @@ fn infer_group_priorities(probes: &[ProbeOutcome]) -> Result<Vec<i64>, MoreProbe
     Ok(in_first_probe_order(shuffled[0], ranks))
 }
 
-/// What identifies each parallel group in every order.
+/// A key for each parallel group that does not depend on the order.
 fn group_keys(probe: &ProbeOutcome) -> impl Iterator<Item = SpecKey> {
     let key = |group: &Vec<ListedSpec>| group.iter().map(|listed| listed.header.key()).min();
     probe.parallel.iter().filter_map(key)
 }
 
-/// A rank for each group of the first probe, from 0 for the last one. It rises at each place where all probes
-/// have the same groups behind it.
+/// A rank for each group of the first probe, from 0 for the last group. The rank rises at each position after which all
+/// probes have the same set of groups.
 fn stable_ranks(probes: &[&ProbeOutcome]) -> Vec<i64> {
     let orders: Vec<Vec<SpecKey>> =
         probes.iter().map(|probe| group_keys(probe).collect()).collect();
@@ -192,8 +193,8 @@ pub(crate) fn inferred_priority(raw: &[u8]) -> Option<i64> {
     serde_json::from_slice::<Fields>(raw).ok()?.multibeam_priority
 }
 
-/// The selected parallel groups that begin after others, each with its turn: a group does not begin while one
-/// with a lower number waits. Groups that are not listed have 0, so this is empty without priorities.
+/// The priority tier of each selected parallel group: a group does not start while one in a lower tier is waiting.
+/// Groups in tier 0 are omitted, so the map is empty without priorities.
 ///
 /// As in Ginkgo, a top-level container has the highest priority of its specs, unless all groups are shuffled.
 #[must_use]

@@ -1,22 +1,20 @@
-//! The probe: a single process, started as process 1 of 2, goes through all execution groups and reports
-//! them. If `/counter` is answered with 0, 1, 2, and so on, the process reports the specs of each group as
-//! skipped before it asks for the next one. The specs after `/have-nonprimary-procs-finished` are the
-//! serial list.
+//! The discovery probe, which lists a suite's execution groups by acting as the server for process 1 of 2. If
+//! `/counter` is answered with 0, 1, 2, and so on, the process reports the specs of each group as skipped before it
+//! asks for the next one. The specs reported after `/have-nonprimary-procs-finished` are the serial ones.
 //!
-//! A *quiet* probe does not run any node of the suite, not even reporting nodes. The process has to wait
-//! for the answer to its first message, and is interrupted until Ginkgo gives up all nodes, which happens
-//! at the third interrupt. Ginkgo then still asks whether to stop: once before each spec that the filters
-//! select, and once for each reporting node, while the output of the process is captured. So the requests
-//! that arrive while the output is not captured show which specs are selected, and their number is known in
-//! advance. If the suite captures its output in another way, or not at all, a second probe that skips
-//! everything (the *baseline*) shows how many of the requests come from reporting nodes.
+//! A *quiet* probe runs no node of the suite, not even reporting nodes. It withholds the answer to the first message,
+//! and interrupts the process until Ginkgo skips all nodes, at the third interrupt. Ginkgo then still polls for an
+//! abort: once before each selected spec, and once for each reporting node, during which output is captured. So the
+//! polls that arrive while output is not captured mark the selected specs, whose number is known in advance. If the
+//! suite captures its output in another way, or not at all, a second probe that skips everything (the *baseline*) shows
+//! how many polls come from reporting nodes.
 //!
-//! Ginkgo also asks by itself, half a second after its start. A quiet probe waits for that, because the request
-//! would be taken for that of a spec. A *hasty* one does not wait: a small suite is through before then, and a wrong
-//! count shows when it was not.
+//! Ginkgo also polls on a timer, half a second after it starts. A quiet probe waits for that poll, so as not to
+//! attribute it to a spec. A *hasty* probe does not wait, because a small suite usually finishes before the timer
+//! fires. If the timer fires first, a wrong count of selected specs reveals the mistake.
 //!
-//! If Ginkgo is too old for that, a *plain* probe is started with a focus that matches nothing. Neither
-//! kind runs a before-suite, so they do not touch a cluster. But in a plain probe, reporting nodes run.
+//! If Ginkgo is too old for a quiet probe, a *plain* probe is started with a focus that matches nothing. It runs
+//! reporting nodes. No probe runs `BeforeSuite`, so none touches a cluster.
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -29,17 +27,18 @@ use crate::version::Version;
 /// busy, and more do no harm.
 const INTERRUPT_COUNT: u32 = 5;
 
-/// The most specs of a suite for which a hasty probe does not wait. With more, it would usually have to be repeated.
+/// A hasty probe skips the wait only for suites with at most this many specs. For larger suites, the probe would
+/// usually have to be repeated.
 const HASTY_MAX_SPECS: u32 = 1000;
 
 /// How often a process may ask for a group again without having reported it.
 const MAX_COUNTER_REPEATS: u32 = 3;
 
-/// The oldest release for quiet probes. Ginkgo asks before each selected spec since 2.9.4; this is the
-/// first release after that which can be recognised.
+/// The oldest Ginkgo release for quiet probes. Ginkgo polls before each selected spec since 2.9.4; this is the first
+/// later release that can be recognised.
 const QUIET_MIN_VERSION: Version = Version::new(2, 12, 0);
 
-/// Answers the process of a probe, and collects what it reports.
+/// Answers the probed process's requests, and collects the specs that it reports.
 #[derive(Debug)]
 pub struct Probe {
     kind: ProbeKind,
@@ -49,9 +48,9 @@ pub struct Probe {
     phase: Phase,
     parallel: Vec<Vec<ListedSpec>>,
     serial: Vec<ListedSpec>,
-    /// How often the process asked whether to stop since the last report.
+    /// The number of abort polls since the last report.
     abort_polls: u32,
-    /// Whether the process asked whether to stop while its output was not captured.
+    /// Whether an abort poll arrived while the process's output was not captured.
     polled_uncaptured: bool,
     /// How often the process has asked for the same group again.
     counter_repeats: u32,
@@ -74,14 +73,14 @@ enum Phase {
     Interrupting {
         /// How many interrupts have arrived.
         received: u32,
-        /// Whether the process was told to stop. It asks for that every half second.
+        /// Whether Ginkgo's half-second abort poll has been answered, or need not be awaited.
         timer_poll_done: bool,
     },
     Parallel,
     Serial,
 }
 
-pub use ListedSpec as Told; // Its earlier name.
+pub use ListedSpec as Told; // Alias for compatibility.
 /// A spec as the process reported it.
 #[derive(Debug, Clone)]
 pub struct ListedSpec {
@@ -91,7 +90,7 @@ pub struct ListedSpec {
     pub raw: Bytes,
     /// Whether the filters select the spec. Only a quiet probe shows this.
     pub selected: bool,
-    /// How often the process asked whether to stop, for this spec and its reporting nodes.
+    /// The number of abort polls for this spec and its reporting nodes.
     pub questions: u32,
 }
 
@@ -111,10 +110,10 @@ pub struct ProbeOutcome {
 pub enum Step {
     /// Answer the request.
     Answer(Answer),
-    /// Do not answer the request yet, and interrupt the process: send SIGINT, then SIGUSR1. The progress report that
-    /// the second one requests shows that the first one has arrived.
+    /// Withhold the answer, and interrupt the process: send SIGINT, then SIGUSR1. SIGUSR1 triggers a progress report,
+    /// which confirms that the SIGINT has arrived.
     Hold,
-    /// Answer the request, and interrupt the process in the same way.
+    /// Answer the request, and interrupt the process as for [`Self::Hold`].
     Interrupt(Answer),
     /// Answer the request, and send [`Answer::Ok`] for the request that was not answered yet.
     Release(Answer),
@@ -178,8 +177,8 @@ impl Probe {
         Self::new(ProbeKind::Quiet)
     }
 
-    /// A probe that is faster for a small suite. Its [`ListedSpec::questions`] may be one too many, and so its
-    /// [`ProbeOutcome::is_selection_reliable`] false.
+    /// A quiet probe that is faster for a small suite. It may count one poll too many in [`ListedSpec::questions`],
+    /// which makes [`ProbeOutcome::is_selection_reliable`] false.
     pub fn hasty() -> Self {
         Self { is_hasty: true, ..Self::quiet() }
     }
@@ -189,7 +188,7 @@ impl Probe {
         Self::new(ProbeKind::Baseline)
     }
 
-    /// A quiet probe that lists nothing. Its process only says how many specs it has, and comes to its usual end.
+    /// A quiet probe that lists nothing. The process only reports its number of specs, and exits normally.
     #[doc(hidden)]
     pub fn count_only() -> Self {
         Self { group_filter: Some(Vec::new()), ..Self::new(ProbeKind::CountOnly) }
@@ -235,8 +234,8 @@ impl Probe {
             Request::SuiteWillBegin(suite) => return self.on_suite_will_begin(suite),
             Request::ProgressReport(_) => return Ok(self.on_progress_report()),
             Request::ShouldAbort if self.kind == ProbeKind::Plain => Answer::Ok,
-            // A large suite asks before it has begun. If it was told to stop now, it would not ask again when the
-            // probe waits for that.
+            // A large suite polls before it has started. If it were told to stop now, it would not send the timer poll
+            // that the probe waits for.
             Request::ShouldAbort if self.suite.is_none() => Answer::Ok,
             Request::ShouldAbort => return Ok(self.on_abort_poll(captured)),
             Request::SuiteDidEnd(_) => {
@@ -271,7 +270,7 @@ impl Probe {
             }
             (ProbeKind::Quiet | ProbeKind::CountOnly, _) | (ProbeKind::Baseline, 0)
                 if ginkgo.at_least >= QUIET_MIN_VERSION => {}
-            // The Ginkgo is too old, or the suite's own code sets the filters.
+            // Ginkgo is too old, or the suite's own code sets the filters.
             _ => return Err(ProbeError::NotQuiet),
         }
         let timer_poll_done = self.kind == ProbeKind::CountOnly
@@ -327,7 +326,7 @@ impl Probe {
             Some(indices) => indices.get(groups_listed).copied(),
             None => Some(u32::try_from(groups_listed).expect("a suite has fewer than 2^32 groups")),
         };
-        // An error ends Ginkgo's loop, before its serial specs too.
+        // An error answer makes Ginkgo stop iterating over specs, without listing the serial ones.
         let Some(index) = index else { return Ok(Answer::Gone) };
         if !is_repeated {
             self.parallel.push(Vec::new());

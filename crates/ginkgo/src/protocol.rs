@@ -21,11 +21,12 @@ pub use self::peer::{Message, MessageError, Peer, UnknownProtocol};
 pub use crate::compat::protocol_names::*;
 use crate::spec::{SpecHeader, SpecState};
 
-/// The index that says that there are no more groups. It also does so to a process with more groups than were discovered.
+/// The `/counter` index that means "no more groups" (a group is one spec, or an Ordered container). It is out of range
+/// even for a process with more groups than expected.
 #[doc(hidden)]
 pub const NO_MORE_GROUPS: u32 = i32::MAX.cast_unsigned();
 
-/// Whether the body of a request to `path` is a report with what specs have printed, and so may have secrets.
+/// Whether the body of a request to `path` is a report with spec output, and so may contain secrets.
 #[doc(hidden)]
 #[must_use]
 pub fn carries_report(path: &str) -> bool {
@@ -43,11 +44,11 @@ pub enum Request {
     SuiteDidEnd(SuiteReport),
     /// From process 1, if the suite has ReportBeforeSuite nodes.
     ReportBeforeSuiteCompleted(SpecState),
-    /// The other processes wait for that. Answer with [`Answer::state`], 425, or 410.
+    /// The other processes wait for process 1's ReportBeforeSuite nodes. Answer with [`Answer::state`], 425, or 410.
     ReportBeforeSuiteState,
     /// From process 1: the state and data of its before-suite.
     BeforeSuiteCompleted(BeforeSuite),
-    /// The other processes wait for that. Answer with [`BeforeSuite::answer`], 425, or 410.
+    /// The other processes wait for process 1's before-suite. Answer with [`BeforeSuite::answer`], 425, or 410.
     BeforeSuiteState,
     /// Which execution group to run next. Answer with [`Answer::counter`] or 425. Go's client may repeat the
     /// request on a new connection, and must then get the same index.
@@ -294,7 +295,7 @@ impl SuiteReport {
         self.identities.as_deref().unwrap_or_default()
     }
 
-    /// The spec reports in it, in the order in which the specs ran.
+    /// Parses the embedded spec reports, in the order in which the specs ran.
     ///
     /// # Errors
     /// [`ProtocolError::Body`].

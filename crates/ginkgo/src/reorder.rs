@@ -1,8 +1,10 @@
-//! Works out what a discovery with another seed, focus, or skip would find, without starting the suite.
+//! Predicts the result of spec discovery for another seed, focus, or skip, without starting the suite. Discovery runs a
+//! *probe* (a Ginkgo run that only lists specs), and produces a *catalog* (the specs and their execution groups) and a
+//! dry run report.
 //!
-//! A seed only decides the order of a suite, by rules that [`order`](crate::order) knows. Patterns only decide which
-//! specs are selected. But a suite's own code may look at either, and Go reads a few patterns differently. So callers
-//! compare the results of this module with what the suite says.
+//! A seed only decides the order of a suite, by the rules in [`order`](crate::order). Patterns only decide which specs
+//! are selected. But a suite's own code may look at either, and Go reads a few patterns differently. So callers check
+//! the prediction against what the suite reports.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -22,9 +24,9 @@ use crate::probe::{ListedSpec, ProbeOutcome};
 use crate::protocol::{PreRunStats, SuiteReport};
 use crate::spec::SpecState;
 
-/// The catalog and the report of the dry run with another seed. `earlier` and `report` are those of an earlier
-/// discovery with the same binary, and with options that differ at most in focus and skip.
-/// `None` if they do not reveal the order with certainty.
+/// Predicts the catalog and the dry run's report for another seed. `earlier` and `report` must come from a discovery of
+/// the same binary, whose options differed at most in focus and skip. Returns `None` if the new order cannot be derived
+/// with certainty.
 #[must_use]
 pub fn reorder(
     earlier: &Catalog,
@@ -32,7 +34,7 @@ pub fn reorder(
     options: &SuiteOptions,
     seed: i64,
 ) -> Option<(Catalog, Bytes)> {
-    // Otherwise the suite sets its own seed, or one order does not show the others.
+    // Other orders can be derived only if all specs are shuffled and the suite does not set its own seed.
     if !earlier.randomize_all || earlier.own_seed.is_some() {
         return None;
     }
@@ -95,11 +97,11 @@ fn reselect(probe: &mut ProbeOutcome, earlier: &Catalog, options: &SuiteOptions)
     if earlier.ginkgo.exact.is_some_and(priority::is_hidden) {
         priority::infer(std::slice::from_mut(probe)).ok()?;
     }
-    // A real discovery explains an empty selection.
+    // Leave an empty selection to a real discovery, which can explain it to the user.
     (stats.specs_that_will_run > 0).then_some(())
 }
 
-/// The probe that led to a catalog.
+/// Reconstructs the probe result from which a catalog was built.
 fn reconstruct_probe(earlier: &Catalog, report: &Bytes) -> Option<ProbeOutcome> {
     let dry_run = DryRun::parse(report).ok()?;
     if dry_run.specs.len() != earlier.specs.len() {
@@ -120,12 +122,12 @@ fn reconstruct_probe(earlier: &Catalog, report: &Bytes) -> Option<ProbeOutcome> 
     })
 }
 
-/// What the same probe with another seed would report.
+/// Predicts the probe's result for another seed.
 fn reshuffle(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     let order = Order::of(probe);
     let orders = [order];
     let guesses = explanations(&orders).ok()?;
-    // If there are several, they lead to different orders.
+    // Each guess is a possible set of Ordered containers. Several guesses would give different orders.
     let [ordered] = &guesses[..] else { return None };
     let listed: Vec<&ListedSpec> = probe.specs().collect();
     let (mut parallel, mut serial) = (Vec::<Vec<ListedSpec>>::new(), Vec::new());
@@ -133,7 +135,7 @@ fn reshuffle(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
         let specs = listed[specs].iter().map(|listed| (*listed).clone());
         if is_serial { serial.extend(specs) } else { parallel.push(specs.collect()) }
     }
-    // Priorities that were only inferred are not part of the computation, and show if it is wrong.
+    // The order was computed without the inferred priorities, so check that it agrees with them.
     let selected = parallel.iter().flatten().filter(|listed| listed.selected);
     if !selected.map(|listed| Reverse(inferred_priority(&listed.raw))).is_sorted() {
         return None;
@@ -146,7 +148,7 @@ fn reshuffle(probe: &ProbeOutcome, seed: i64) -> Option<ProbeOutcome> {
     Some(ProbeOutcome { parallel, serial, suite })
 }
 
-/// The suite's own report without those of its specs, and with other settings and counts.
+/// Copies the suite report without its spec reports, and with these settings and counts.
 fn rewrite_suite_report<const N: usize>(
     suite: &SuiteReport,
     settings: [(&str, Value); N],

@@ -1,9 +1,8 @@
 //! Reads Ginkgo's JSON reports (`types.Report`, `types.SpecReport`). Unknown keys are not an error. The
 //! original bytes of each spec report are kept, so that the merged report is complete.
 //!
-//! There are three forms of a spec report: [`SpecSummary`] (small, and in memory for every spec of a
-//! target), the original bytes, and [`SpecReport`] (complete, and only in memory while the spec is
-//! rendered).
+//! A spec report has three forms: [`SpecSummary`] (small, and kept in memory for every spec), the original bytes, and
+//! [`SpecReport`] (complete, and in memory only while the spec is rendered).
 
 pub mod cut;
 pub mod duration;

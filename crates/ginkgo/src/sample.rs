@@ -1,4 +1,5 @@
-//! A sample suite for tests and benchmarks of code that reads catalogs. Its specs have only names.
+//! Builds a fake Ginkgo suite's catalog (its specs and their scheduling groups) from a list of spec names, for tests
+//! and benchmarks.
 
 use serde_json::json;
 
@@ -49,7 +50,7 @@ pub fn catalog<'a>(names: impl IntoIterator<Item = &'a str>) -> Catalog {
     }
 }
 
-/// The stored admission of that suite.
+/// The stored form of a catalog and its dry run report (an [`Admission`]), for specs with these names.
 #[must_use]
 pub fn admission<'a>(names: impl IntoIterator<Item = &'a str>) -> Vec<u8> {
     let catalog = catalog(names);

@@ -1,13 +1,13 @@
-//! Finds out which serial specs must stay together.
+//! Infers which of a Ginkgo suite's serial specs must run together on one cluster.
 //!
 //! Reports do not say whether a spec belongs to an Ordered container, but the order of the suite shows it:
 //! the specs of an Ordered container follow one another in the same order with every seed, while all others
 //! are shuffled one by one. So two serial specs are kept together if the second follows the first in
 //! *every* known order, in the same outermost container.
 //!
-//! This never splits an Ordered container, but may keep other specs together. After a shuffle of n groups,
-//! two neighbours are still neighbours with a probability of about 1/n: that is about one pair in total
-//! after one more order, and 1/n pairs after two. This only makes the distribution slightly less even.
+//! This rule never splits an Ordered container, but may keep unrelated specs together. After a shuffle of n groups, two
+//! neighbours remain adjacent with a probability of about 1/n. So about one false pair survives one extra order, and
+//! 1/n pairs survive two. False pairs only spread specs across clusters slightly less evenly.
 
 use std::collections::BTreeSet;
 
@@ -43,14 +43,14 @@ impl Neighbours {
     }
 }
 
-/// Finds the neighbours that are the same in every order, by looking at further orders. After two of them,
-/// there are about 1/n wrong pairs among n specs, which only matters for small suites.
+/// Finds the pairs of specs that are adjacent in every order, by comparing more shuffled orders. After two comparisons,
+/// about 1/n pairs among n specs are still adjacent by chance, which only matters for small suites.
 #[derive(Debug)]
 pub struct StablePairSearch {
     pairs: Neighbours,
     /// How many further orders were compared.
     orders_compared: i64,
-    /// Whether the last one removed pairs.
+    /// Whether the last comparison removed pairs.
     changed: bool,
 }
 
@@ -70,7 +70,7 @@ impl StablePairSearch {
         needs_more.then_some(self.orders_compared + 1)
     }
 
-    /// Compares the next order.
+    /// Keeps only the pairs that are also adjacent in `order`.
     pub fn look_at(&mut self, order: &Neighbours) {
         let before = self.pairs.0.len();
         self.pairs.intersect(order);
@@ -94,9 +94,9 @@ fn share_container(a: &SpecHeader, b: &SpecHeader) -> bool {
     }
 }
 
-/// Splits the serial list into groups that must stay together: lasting neighbours, and neighbours with the same
-/// text. Each group is a stretch of `serial`, as positions, because process 1 runs that list from top to bottom.
-/// Specs with the same text that are further apart are in different groups, which the scheduler keeps together.
+/// Splits the serial list into groups that must stay together: stable pairs, and adjacent specs with the same text.
+/// Each group is a contiguous range of indexes into `serial`, because process 1 runs that list in order. Specs with the
+/// same text that are further apart are in different groups, which the scheduler keeps together.
 pub fn groups<'a>(
     serial: impl IntoIterator<Item = &'a SpecHeader>,
     stable_pairs: &Neighbours,

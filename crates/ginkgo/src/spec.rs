@@ -61,7 +61,7 @@ impl SpecState {
         )
     }
 
-    /// Ginkgo's word for this state.
+    /// Ginkgo's name for this state.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Invalid => "INVALID SPEC STATE",
@@ -108,11 +108,11 @@ go_structs! {
         pub leaf_node_labels: Vec<String>,
         /// Text of the leaf.
         pub leaf_node_text: String,
-        /// Groups with a higher priority run first. Reported since Ginkgo 2.34.
+        /// Groups with a higher priority run first. Reported since Ginkgo 2.33.1.
         pub spec_priority: i64,
         /// How the spec ended.
         pub state: SpecState,
-        /// When the spec began: RFC 3339 with nanoseconds, as Go writes it.
+        /// When the spec started: RFC 3339 with nanoseconds, as Go writes it.
         pub start_time: String,
         /// When the spec ended: RFC 3339 with nanoseconds, as Go writes it.
         pub end_time: String,
@@ -138,13 +138,13 @@ impl SpecHeader {
         self.failure.as_ref().map(|failure| failure.message.as_str())
     }
 
-    /// Whether Ginkgo did not run the spec at all: it is `skipped` without a `Failure`. Skip() leaves one, even
-    /// with an empty message. So a *selected* spec with such a report does not have an outcome yet.
+    /// Whether Ginkgo did not run the spec at all: it is `skipped` without a `Failure`. Skip() always records a
+    /// `Failure`, even with an empty message. So a *selected* spec with such a report does not have an outcome yet.
     pub fn was_passed_over(&self) -> bool {
         self.state == SpecState::Skipped && self.failure.is_none()
     }
 
-    /// The identity of the spec, without the ordinal.
+    /// The spec's text and location, which identify it except among specs created in a loop.
     pub fn key(&self) -> SpecKey {
         SpecKey {
             text: match_text(&self.container_hierarchy_texts, &self.leaf_node_text),
@@ -182,8 +182,8 @@ impl fmt::Display for SpecKey {
     }
 }
 
-/// The text that focus and skip are matched against, after the suite description and a space. In every
-/// version, it is all texts that are not empty, joined by single spaces (`Spec.Text`).
+/// The spec text that focus and skip patterns match, without the leading suite description. In every Ginkgo version, it
+/// consists of the non-empty node texts, joined by single spaces (`Spec.Text`).
 pub fn match_text(containers: &[String], leaf: &str) -> String {
     let texts = containers.iter().map(String::as_str).chain([leaf]);
     texts.filter(|text| !text.is_empty()).collect::<Vec<_>>().join(" ")

@@ -1,8 +1,10 @@
-//! The terms of a focus or a skip: `a|b` has two. People add and remove them one by one.
+//! Handles Ginkgo's focus and skip regexes: splits a regex into its top-level alternatives (`a|b` has two *terms*), and
+//! matches a regex against spec texts.
 
 use regex::Regex;
 
-/// The alternatives of a pattern. One with flags such as `(?i)` stays whole, because they reach across a `|`.
+/// The top-level alternatives of a pattern. A pattern with flags such as `(?i)` is not split, because flags apply
+/// across a `|`.
 #[must_use]
 pub fn split_alternatives(pattern: &str) -> Vec<&str> {
     let (mut alternatives, mut term_start) = (Vec::new(), 0);
@@ -14,7 +16,7 @@ pub fn split_alternatives(pattern: &str) -> Vec<&str> {
             ('\\', _) => is_escaped = true,
             ('[', None) => class_start = Some(index),
             (']', Some(open)) => {
-                // The bracket is a member in `[]a]`, and ends only the name in `[[:alpha:]]`.
+                // `]` is a class member in `[]a]`, and the first `]` in `[[:alpha:]]` ends only the name.
                 let members = &pattern[open + 1..index];
                 let class_continues = ["", "^"].contains(&members)
                     || members.ends_with(':') && members.contains("[:");
@@ -60,7 +62,7 @@ impl<'a> SpecPatternMatcher<'a> {
         Some(Self { regex: Regex::new(pattern).ok()?, suite_description: description })
     }
 
-    /// Whether it matches the spec with this text.
+    /// Whether the pattern matches the spec with this text.
     #[must_use]
     pub fn matches(&self, text: &str) -> bool {
         self.regex.is_match(&[self.suite_description, " ", text].concat())

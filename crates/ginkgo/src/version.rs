@@ -80,7 +80,7 @@ const VERSION_MARKER_KEYS: [(&str, Version); 7] = [
     ("SleepOnFailure", Version::new(2, 32, 0)),
 ];
 
-/// What is known about the Ginkgo version of a suite.
+/// A suite's Ginkgo version: a range, and the exact version if it is known.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GinkgoVersion {
     /// The version that the suite reports itself, unless the keys of its report contradict it. A fork can
@@ -93,7 +93,7 @@ pub struct GinkgoVersion {
 }
 
 impl GinkgoVersion {
-    /// The range of possible versions, from the keys of the report. `has_key` returns whether a key exists.
+    /// The range of possible versions, inferred from which keys the suite's report has.
     pub fn from_keys(has_key: impl Fn(&str) -> bool) -> Self {
         let mut at_least = Version::new(2, 0, 0);
         let mut below = None;

@@ -1,4 +1,4 @@
-//! The filters of a run.
+//! The Ginkgo filters that select a run's specs.
 
 use serde::Deserialize;
 use serde::Serialize;
@@ -6,8 +6,8 @@ use serde::Serialize;
 use super::{FILTER_FLAGS, SuiteOptions, parse_flag};
 use crate::report::SuiteConfig;
 
-/// The filters that decide which specs run, with those that the suite adds itself. All processes of a run get
-/// exactly these.
+/// The filters that decide which specs run, including any that the suite adds in its code. All processes of a run get
+/// the same filters.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filters {
     /// The values of `--ginkgo.focus`.

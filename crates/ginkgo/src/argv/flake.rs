@@ -1,4 +1,4 @@
-//! Finds Ginkgo's flake attempts in the arguments of a suite.
+//! Reads the value of `--ginkgo.flake-attempts` from a suite's arguments.
 
 use super::parse_flag;
 

@@ -10,11 +10,12 @@ pub const COMPLETE_JSON: &str = "ginkgo/report.json";
 /// The file with the complete JUnit report in the report directory of Kubernetes' suite.
 pub const COMPLETE_JUNIT: &str = "ginkgo/report.xml";
 
-/// The flags for report files that `multibeam ginkgo` passes on to the processes of the engine. Discovery goes without them.
+/// The report file flags that `multibeam ginkgo` passes on to suite processes, except to processes that only list
+/// specs.
 #[doc(hidden)]
 pub const REPORT_FLAGS: [&str; 2] = ["ginkgo.json-report", "ginkgo.junit-report"];
 
-/// Removes the flags with these names, and gives their values in order.
+/// Removes the flags with these names, and returns their values in order.
 pub fn take(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
     let (mut values, mut remaining_args) = (Vec::new(), std::mem::take(args).into_iter());
     while let Some(arg) = remaining_args.next() {
@@ -27,7 +28,7 @@ pub fn take(args: &mut Vec<String>, names: &[&str]) -> Vec<String> {
     values
 }
 
-/// Removes the boolean flags with these names, and gives the value of the last one. Those with other values stay.
+/// Removes the boolean flags with these names, and returns the last one's value. Flags with a non-boolean value stay.
 pub fn take_switch(args: &mut Vec<String>, names: &[&str]) -> Option<bool> {
     let mut last_value = None;
     args.retain(|arg| {
@@ -64,7 +65,7 @@ pub fn replace_values(args: &mut [String], mut replace: impl FnMut(&str, &str) -
     }
 }
 
-/// Whether Kubernetes' suite writes [`COMPLETE_JSON`] and [`COMPLETE_JUNIT`]. The one flag turns on both.
+/// Whether Kubernetes' suite writes [`COMPLETE_JSON`] and [`COMPLETE_JUNIT`]. A single flag enables both.
 #[must_use]
 pub fn wants_complete_reports(args: &[String]) -> bool {
     take_switch(&mut args.to_vec(), &["report-complete-ginkgo"]) == Some(true)
@@ -76,7 +77,7 @@ pub fn junit_name(prefix: &str) -> String {
     format!("junit_{prefix}01.xml")
 }
 
-/// A boolean as Go reads it.
+/// Parses a boolean as Go does.
 #[must_use]
 pub fn boolean(text: &str) -> Option<bool> {
     match text {
@@ -86,7 +87,7 @@ pub fn boolean(text: &str) -> Option<bool> {
     }
 }
 
-/// A duration as Go reads it, such as `1h30m` or `1.5s`. It must not be negative.
+/// Parses a Go duration, such as `1h30m` or `1.5s`. It must not be negative.
 #[must_use]
 pub fn duration(text: &str) -> Option<Duration> {
     let is_digit = |c: char| c.is_ascii_digit() || c == '.';

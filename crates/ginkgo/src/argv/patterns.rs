@@ -2,13 +2,14 @@
 
 use super::{ArgvError, MAX_ARGUMENT, too_long_error};
 
-/// The most texts in one pattern. Go refuses patterns that are nested 1,000 deep, and each text may add two levels.
+/// Maximum number of texts per pattern. Go rejects patterns nested 1,000 deep, and each text may add two levels.
 const MAX_TEXTS_PER_PATTERN: usize = 400;
 
-/// Patterns for `--ginkgo.skip` that match exactly the specs with these texts (those that filters match).
+/// Builds `--ginkgo.skip` patterns that match exactly the given specs. Each text is a spec's full name, without the
+/// suite description.
 ///
-/// The texts of a pattern share its anchors. Go then merges the common beginnings of neighbours, and does not try each
-/// text at each position of each spec.
+/// A pattern has the form `^suite (?:a|b)$`, with one pair of anchors for all texts. Go then merges the common prefixes
+/// of adjacent alternatives, instead of trying each text at each position of each spec name.
 ///
 /// # Errors
 /// [`ArgvError::TooLong`] if a single text is too long for an argument.
@@ -39,8 +40,8 @@ pub fn skip_exactly<'a>(
     Ok(patterns)
 }
 
-/// Go's `regexp.QuoteMeta`. A zero byte becomes an escape, because arguments cannot contain it. JSON has U+FFFD in
-/// place of each invalid byte of a text, and Go matches such a byte with that character.
+/// Escapes text like Go's `regexp.QuoteMeta`, and also escapes NUL, which arguments cannot contain. Invalid UTF-8 needs
+/// no handling: Ginkgo's JSON replaces each invalid byte with U+FFFD, which matches that byte in a Go pattern.
 pub fn quote_meta(text: &str) -> String {
     let mut out = String::with_capacity(text.len() + 16);
     for character in text.chars() {

@@ -1,4 +1,4 @@
-//! Flags of Go's test binaries that name a file to write. Each process needs its own.
+//! Handles the profile flags of Go test binaries, so that each process writes to a separate file.
 
 use std::path::{Path, PathBuf};
 
@@ -33,8 +33,7 @@ impl SuiteOptions {
         options
     }
 
-    /// Where the coverage profile belongs, if one is wanted. A relative path starts in the suite's working
-    /// directory.
+    /// The path of the coverage profile, if one is requested. A relative path starts in the suite's working directory.
     #[must_use]
     pub fn cover_profile(&self) -> Option<PathBuf> {
         let last_value = |flag_name: &str| {
@@ -46,7 +45,7 @@ impl SuiteOptions {
     }
 }
 
-/// Each flag with what would be its value, and the position of the argument that ends with that.
+/// For each flag, assuming that it takes a value: the index of the argument with the value, the name, and the value.
 fn flag_values(args: &[String]) -> impl Iterator<Item = (usize, &str, &str)> {
     args.iter().enumerate().filter_map(|(index, arg)| match parse_flag(arg)? {
         (name, Some(value)) => Some((index, name, value)),

@@ -1,4 +1,5 @@
-//! Matches the specs of the probe with those of the dry run.
+//! Matches two listings of a Ginkgo suite's specs: the dry run, and the probe (a parallel run that skips every spec, to
+//! reveal which specs are scheduled together as a group).
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -7,8 +8,8 @@ use crate::dryrun::DryRun;
 use crate::probe::ListedSpec;
 use crate::spec::{CodeLocation, SpecHeader, SpecKey};
 
-/// All that tells two specs apart. Their keys alone may be equal although one of them is serial, and so comes later in the
-/// probe.
+/// A spec's key (text and location), container locations, container texts, and labels. Specs with equal keys cannot be
+/// matched by position alone, because the probe lists serial specs last.
 type SpecIdentity = (SpecKey, Vec<CodeLocation>, Vec<String>, Vec<String>);
 
 fn identity(spec: &SpecHeader) -> SpecIdentity {

@@ -1,11 +1,11 @@
-//! What Kubernetes' suite expects of those who run it, beyond Ginkgo's own marks.
+//! Scheduling constraints of Kubernetes' e2e suite that Ginkgo's decorators do not express.
 
 use multibeam_model::plan::BuiltInLimit;
 use multibeam_model::spec_text::is_disruptive;
 
 use super::{Catalog, Placement, SpecIndex};
 
-/// The description that Kubernetes' suite and its copies have.
+/// The suite description of Kubernetes' e2e suite and its forks.
 pub const KUBERNETES_SUITE: &str = "Kubernetes e2e suite";
 
 /// Parts of the names of the conformance specs that bind pods to a node without the scheduler.
@@ -18,7 +18,8 @@ impl Catalog {
         !self.required_tests.is_empty() || self.suite_description == KUBERNETES_SUITE
     }
 
-    /// The strictest limit that one of the selected specs of a group needs.
+    /// The strictest concurrency limit that any selected spec needs in `group`, a set of specs that are scheduled
+    /// together.
     #[doc(hidden)]
     #[must_use]
     pub fn built_in_limit(&self, group: &[SpecIndex]) -> Option<BuiltInLimit> {

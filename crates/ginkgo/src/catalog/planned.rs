@@ -1,4 +1,4 @@
-//! The groups and specs of a suite that a run must have results for.
+//! Lists the specs that a run must have results for, by execution group (one spec, or an Ordered container).
 
 use multibeam_model::GroupId;
 use multibeam_model::plan::PlannedGroup;
@@ -6,8 +6,8 @@ use multibeam_model::plan::PlannedGroup;
 use super::Catalog;
 
 impl Catalog {
-    /// The selected specs of each group, with the group ids of the ledger: first the parallel groups, in
-    /// the order of `/counter`, then the serial ones.
+    /// The groups that have selected specs, with only those specs. Group ids are those that results are stored under:
+    /// first the parallel groups, in Ginkgo's order, then the serial groups.
     #[must_use]
     pub fn planned(&self) -> Vec<PlannedGroup> {
         let groups = self.groups.iter().chain(&self.serial_groups);

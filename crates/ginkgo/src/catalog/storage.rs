@@ -1,4 +1,4 @@
-//! Writes catalogs to be stored, and checks stored ones before they are used.
+//! Serializes a catalog (a Ginkgo suite's specs and their execution groups), and validates stored catalogs before use.
 
 use serde::Deserialize;
 use thiserror::Error;
@@ -23,7 +23,7 @@ pub enum ReadError {
 }
 
 impl Catalog {
-    /// The catalog as it is stored.
+    /// Serializes the catalog for storage.
     pub fn to_json(&self) -> Vec<u8> {
         serde_json::to_vec(self).expect("a catalog has string keys only")
     }

@@ -16,8 +16,8 @@ impl<'a> Order<'a> {
 }
 
 impl ProbeOutcome {
-    /// Whether [`ListedSpec::selected`] is right. Selected specs are never missed, so if their number is right,
-    /// they are the right ones.
+    /// Whether [`ListedSpec::selected`] is reliable. Detection has false positives but no false negatives, so it is
+    /// correct if its count equals Ginkgo's.
     pub fn tells_selection(&self) -> bool {
         self.is_selection_reliable()
     }

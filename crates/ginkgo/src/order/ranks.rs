@@ -1,4 +1,4 @@
-//! Ranks values with one sort, because nodes of a suite are slow to compare.
+//! Converts values to integer ranks, so that values that are slow to compare are sorted only once.
 
 /// For each value, how many different values are smaller.
 pub(super) fn dense_ranks<T: Ord>(values: &[T]) -> Vec<usize> {

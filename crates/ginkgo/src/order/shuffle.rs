@@ -5,7 +5,7 @@ mod state;
 
 use self::state::INITIAL_STATE;
 
-/// Words of the generator's state.
+/// The number of 64-bit words in the generator's state.
 const STATE_LENGTH: usize = 607;
 
 /// The distance between the two words that are added.

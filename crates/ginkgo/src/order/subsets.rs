@@ -1,6 +1,6 @@
-//! Lists subsets, for guesses about which containers are Ordered.
+//! Enumerates subsets of indices. Used to guess which of a suite's containers have Ginkgo's `Ordered` decorator.
 
-/// All subsets of `count` things, the smallest first.
+/// All subsets of `0..count`, the smallest first.
 pub(super) fn index_subsets(count: usize) -> impl Iterator<Item = Vec<usize>> {
     let mut next = Some(Vec::new());
     std::iter::from_fn(move || {

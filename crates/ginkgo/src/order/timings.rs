@@ -1,4 +1,5 @@
-//! How long the groups of a suite took in one run, and which indexes they have with another seed.
+//! Records how long each group (one spec, or an Ordered container) took in a Ginkgo run, and predicts the duration at
+//! each position of the order that another seed gives.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,8 @@ use super::{Group, Order, explanations, sort_and_shuffle};
 use crate::probe::ProbeOutcome;
 use crate::protocol::SuiteHeader;
 
-/// The groups of a suite with their durations. It has no names, so it is only a guess about a suite that has changed.
+/// A suite's groups with their durations. No spec names are stored, so predictions are only a guess if the suite has
+/// changed.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct GroupTimings {
     total_specs: u32,
@@ -39,8 +41,8 @@ impl GroupTimings {
         }
     }
 
-    /// The expected duration for each index of `/counter`. Empty if the suite has another number of specs by now, or
-    /// if it sets its own order with `SpecPriority`.
+    /// The expected duration of each parallel group, in Ginkgo's order for `suite`. Empty if the suite's spec count has
+    /// changed, or if the suite uses `SpecPriority`.
     #[must_use]
     pub fn expected_durations(&self, suite: &SuiteHeader) -> Vec<Duration> {
         let groups = Vec::from_iter(self.groups.iter().map(|(group, _)| *group));

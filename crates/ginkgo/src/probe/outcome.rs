@@ -1,4 +1,6 @@
-//! What can be read from the result of a probe.
+//! Detects which specs a suite's filters select, from the result of a probe: a Ginkgo run that lists specs without
+//! running them. Before each selected spec, Ginkgo asks its server whether to abort. [`ListedSpec::questions`] counts
+//! these abort polls.
 
 use super::{HASTY_MAX_SPECS, ListedSpec, ProbeOutcome};
 
@@ -8,13 +10,13 @@ impl ProbeOutcome {
         self.parallel.iter().flatten().chain(&self.serial)
     }
 
-    /// Whether a hasty probe differs from a quiet one for this suite.
+    /// Whether the suite is so small that a probe may skip waiting for Ginkgo's first timed abort poll.
     pub fn is_of_few_specs(&self) -> bool {
         self.suite.header.pre_run_stats.total_specs <= HASTY_MAX_SPECS
     }
 
-    /// Sets [`ListedSpec::selected`] again: for a selected spec, there is one request more than in the baseline,
-    /// which has the same order.
+    /// Recomputes [`ListedSpec::selected`] against a baseline probe, which has the same order but skips everything. A
+    /// selected spec has one more abort poll than in the baseline.
     pub fn select_against(&mut self, baseline: &Self) {
         let specs = self.parallel.iter_mut().flatten().chain(&mut self.serial);
         for (listed, unselected) in specs.zip(baseline.specs()) {
@@ -22,8 +24,8 @@ impl ProbeOutcome {
         }
     }
 
-    /// Whether [`ListedSpec::selected`] is right. Selected specs are never missed, so if their number is right,
-    /// they are the right ones.
+    /// Whether [`ListedSpec::selected`] is reliable. Detection has false positives but no false negatives, so it is
+    /// correct if its count equals Ginkgo's.
     #[doc(hidden)]
     pub fn is_selection_reliable(&self) -> bool {
         let selected = self.specs().filter(|listed| listed.selected).count();

@@ -1,12 +1,12 @@
-//! Collects the body of a request in bounded memory. Ginkgo does not notice if a message is refused, so
-//! whatever can be made smaller is.
+//! Buffers a suite process's request body in bounded memory. Ginkgo does not notice if a message is rejected, so
+//! oversized bodies are truncated or dropped where possible.
 
 use bytes::Bytes;
 
 use super::MessageError;
 use crate::report::cut::{Cutter, TruncationError};
 
-/// The body of a request, while it arrives.
+/// A request body that is being received.
 #[derive(Debug)]
 pub struct Body {
     path: String,
@@ -19,26 +19,27 @@ enum State {
     Buffering(Vec<u8>),
     /// A report that is too large.
     Truncating(Cutter),
-    /// Output that is too large. The reports have it as well.
+    /// The body is output that is too large. It can be dropped, because the spec reports repeat it.
     Dropped,
 }
 
-/// A body that has arrived.
+/// A completely received request body.
 #[derive(Debug)]
 pub struct ReceivedBody {
     /// At most as many bytes as the limit.
     pub bytes: Bytes,
-    /// The limit, if this is a report that was cut because of it.
+    /// The limit, if the body is a report that was truncated to fit it.
     pub cut_at: Option<usize>,
 }
 
 impl Body {
-    /// Begins a body for an endpoint. `content_length` is its length, or 0 if that is unknown.
+    /// Starts a body for an endpoint. `content_length` is 0 if the length is unknown.
     ///
     /// # Errors
-    /// [`MessageError::TooLarge`] if it is longer than `limit`, and is needed whole.
+    /// [`MessageError::TooLarge`] if the body is longer than `limit` and cannot be truncated.
     pub fn new(path: &str, limit: usize, content_length: usize) -> Result<Self, MessageError> {
-        // The last report repeats all others of its process, and only reporting nodes of the suite see it.
+        // The final suite report gets a lower limit: it only repeats the process's spec reports, and only the suite's
+        // reporting nodes read it.
         let limit = if path == "/suite-did-end" { limit / 4 } else { limit };
         let buffer = Vec::with_capacity(if content_length <= limit { content_length } else { 0 });
         let mut body = Self { path: path.to_owned(), limit, state: State::Buffering(buffer) };
@@ -48,10 +49,10 @@ impl Body {
         Ok(body)
     }
 
-    /// Takes the next bytes.
+    /// Appends a chunk.
     ///
     /// # Errors
-    /// [`MessageError`] if the body is too large and cannot be cut.
+    /// [`MessageError`] if the body is too large and cannot be truncated.
     pub fn push(&mut self, bytes: &[u8]) -> Result<(), MessageError> {
         match &mut self.state {
             State::Buffering(buffer) if buffer.len() + bytes.len() <= self.limit => {
@@ -71,7 +72,7 @@ impl Body {
         }
     }
 
-    /// Ends the body.
+    /// Returns the collected body.
     #[must_use]
     pub fn finish(self) -> ReceivedBody {
         match self.state {

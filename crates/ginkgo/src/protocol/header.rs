@@ -1,4 +1,4 @@
-//! What a process says about its suite as a whole.
+//! The suite-level fields of the reports that a Ginkgo process sends.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::go_json::null_is_default;
 use crate::report::SuiteConfig;
 use crate::version::GinkgoVersion;
 
-/// `types.PreRunStats`.
+/// Spec counts from before the run: Ginkgo's `types.PreRunStats`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "PascalCase", default)]
 pub struct PreRunStats {
@@ -94,6 +94,7 @@ impl<'de> Deserialize<'de> for SuiteHeader {
     }
 }
 
+/// Deserializes any value as `true`, to detect that its key exists.
 fn present<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
     serde::de::IgnoredAny::deserialize(deserializer).map(|_| true)
 }

@@ -1,5 +1,5 @@
-//! The two versions of the protocol. Ginkgo 2.37 wraps its first report, announces each spec, and wants the
-//! answer to `/counter` as a bare number. The first report of a process shows which version it speaks.
+//! Detects which version of Ginkgo's parallel protocol a suite process speaks, from its first report. Ginkgo 2.37 wraps
+//! that report, announces each spec, and expects the answer to `/counter` as a bare number.
 
 use bytes::Bytes;
 use serde::Deserialize;
@@ -11,7 +11,7 @@ use super::{Answer, ProtocolError, Request, parse_json};
 use crate::render::Dialect;
 use crate::version::Version;
 
-/// What is known about one suite process from its messages.
+/// The protocol version of one suite process, as far as its messages have shown it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Peer {
     /// The process has not reported its suite yet.
@@ -27,15 +27,15 @@ pub enum Peer {
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "they are moved once, and few exist at a time")]
 pub enum Message {
-    /// The message needs a decision.
+    /// A request that the server has to handle.
     Request(Request),
-    /// The message says nothing that is needed, and only has to be acknowledged.
+    /// The message only has to be acknowledged.
     Notice,
-    /// The message is posted to an unknown endpoint. Ginkgo goes on whatever the answer is.
+    /// The message is posted to an unknown endpoint. Ginkgo continues whatever the answer is.
     UnknownNotice,
 }
 
-/// Why a message cannot be used. The process must not go on after that, because what it ran is not known.
+/// Why a message cannot be used. The process must then be stopped, because it is unknown which specs it ran.
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum MessageError {
@@ -47,7 +47,7 @@ pub enum MessageError {
         /// Path after the process number.
         path: String,
     },
-    /// The body is not what the endpoint takes.
+    /// The body is malformed for the endpoint.
     #[error("its message to {path} has another form")]
     Form {
         /// Path after the process number.
@@ -56,7 +56,7 @@ pub enum MessageError {
     /// The process did not understand the answer to `/counter`.
     #[error("it does not understand the answer to /counter")]
     Counter,
-    /// The body is too large, and cannot be cut.
+    /// The body is too large, and cannot be truncated.
     #[error("its message to {path} is larger than {limit} bytes")]
     TooLarge {
         /// Path after the process number.
@@ -67,7 +67,7 @@ pub enum MessageError {
 }
 
 impl MessageError {
-    /// Why the process cannot go on, for users. `ginkgo` is the version that its suite reports.
+    /// Explains to users why the process cannot continue. `ginkgo` is the version that its suite reports.
     #[doc(hidden)]
     #[must_use]
     pub fn explain(&self, ginkgo: Option<Version>) -> String {
@@ -78,7 +78,7 @@ impl MessageError {
     }
 }
 
-/// A suite does not speak a known protocol. The text follows the name of the suite.
+/// A suite does not speak a known protocol. The error message is meant to be printed after the suite's name.
 #[derive(Debug, Error)]
 #[error(
     "it is built with {}, and its parallel protocol is unknown: {detail} (hint: this Multibeam supports Ginkgo {}.{} to {}.{}; use a newer Multibeam, or build the suite with one of these)",
@@ -88,7 +88,7 @@ impl MessageError {
 pub struct UnknownProtocol {
     /// The version that the suite reports itself.
     pub ginkgo: Option<Version>,
-    /// How that showed.
+    /// The symptom of the mismatch.
     pub detail: String,
 }
 
@@ -104,7 +104,7 @@ impl Peer {
         let malformed = || MessageError::Form { path: path.to_owned() };
         let request = match Request::parse(method, path, body) {
             Ok(request) => request,
-            // Before the suite has begun, it could be the first report under another name.
+            // Before the suite has started, an unknown endpoint could be the first report under another name.
             Err(ProtocolError::UnknownEndpoint { .. })
                 if method == "POST" && *self != Self::Starting =>
             {
@@ -143,7 +143,7 @@ impl Peer {
         Ok(Message::Request(request))
     }
 
-    /// An answer of [`Answer::counter`] in the form that the process reads. Other answers stay as they are.
+    /// Converts an [`Answer::counter`] to this protocol version. Other answers are returned unchanged.
     #[must_use]
     pub fn counter(self, answer: Answer) -> Answer {
         #[derive(Deserialize)]
@@ -172,7 +172,7 @@ fn is_suite_report(raw: &[u8]) -> bool {
         .is_ok_and(|keys| keys.pre_run_stats.and(keys.suite_config).is_some())
 }
 
-/// The report in a message to `/suite-will-begin`, and the identities of all specs if it has them.
+/// Splits a `/suite-will-begin` message into the suite report and, since Ginkgo 2.37, the identities of all specs.
 pub(super) fn unwrap_first_report(
     body: Bytes,
 ) -> Result<(Bytes, Option<Vec<String>>), ProtocolError> {

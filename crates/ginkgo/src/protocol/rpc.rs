@@ -19,16 +19,16 @@ use self::gob::{
 use self::to_json::JsonWriter;
 use super::{Answer, Body, MessageError, Peer, ReceivedBody};
 
-/// What a client sends first.
+/// The handshake that a client sends first.
 pub const CONNECT_REQUEST: &[u8] = b"CONNECT / HTTP/1.0\n\n";
 
 /// The answer to [`CONNECT_REQUEST`]. Only gob follows.
 pub const CONNECT_RESPONSE: &[u8] = b"HTTP/1.0 200 Connected to Go RPC\n\n";
 
-/// The largest message. It is in memory as a whole, as in the process that has sent it.
+/// Maximum size of a message. Each is held in memory in full, as it is in the sender.
 const MAX_MESSAGE_BYTES: usize = 3 << 30;
 
-/// The ids of the types that only answers have. Clients count theirs from 64.
+/// The ids of the types that only answers use. Clients number their types from 64.
 const RESPONSE_TYPE: TypeId = 1 << 30;
 const BEFORE_SUITE_TYPE: TypeId = RESPONSE_TYPE + 1;
 
@@ -51,7 +51,7 @@ const METHODS: [(&str, &str, &str); 15] = [
     ("Server.Abort", "POST", "/abort"),
 ];
 
-/// Why a connection cannot go on.
+/// A fatal error on an RPC connection.
 #[derive(Debug, Error)]
 pub enum RpcError {
     /// The bytes are not what a known Ginkgo sends.
@@ -71,12 +71,12 @@ impl From<RpcError> for MessageError {
     }
 }
 
-/// Whether the JSON of spec reports has `IsSerial` and the other fields that Ginkgo 2.33.1 has added to it.
+/// When to write `IsSerial`, and the other fields added in Ginkgo 2.33.1, to the JSON of spec reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NewerFields {
     /// With every version that sends them.
     Always,
-    /// Since 2.32. The types of a stream do not tell that release from later ones.
+    /// For Ginkgo 2.32 and later, because a stream's types do not distinguish 2.32 from later releases.
     IfRecent,
     /// The suite is known to have an older Ginkgo.
     Never,
@@ -98,7 +98,7 @@ pub struct Call {
 #[derive(Debug)]
 pub struct Codec {
     types: TypeRegistry,
-    /// The types that answers have defined.
+    /// The types whose definitions have been sent to the client.
     sent_types: BTreeSet<TypeId>,
     /// A call whose argument has not arrived yet.
     pending_call: Option<Call>,
@@ -108,7 +108,7 @@ pub struct Codec {
 }
 
 impl Codec {
-    /// A codec whose JSON is cut at `body_limit` bytes, as by [`Body`].
+    /// A codec whose JSON is truncated at `body_limit` bytes, as by [`Body`].
     #[must_use]
     pub fn new(body_limit: usize, newer_fields: NewerFields) -> Self {
         let mut types = TypeRegistry::default();
@@ -129,7 +129,7 @@ impl Codec {
         }
     }
 
-    /// Whether the last report of the process comes without its specs. That saves time for a server that has kept them.
+    /// Sets whether to omit the specs from the process's last report. That saves time if the server already has them.
     pub fn omit_specs(&mut self, omits_specs: bool) {
         self.omits_specs = omits_specs;
     }
@@ -179,7 +179,8 @@ impl Codec {
         Ok((call, writer.write(id, reader)?))
     }
 
-    /// The bytes that answer a call. The client does not repeat `/counter`, so that must not get [`Answer::TooEarly`].
+    /// Encodes the answer to a call. The RPC client does not retry `/counter`, so never answer that call with
+    /// [`Answer::TooEarly`].
     ///
     /// # Errors
     /// [`RpcError::Malformed`] if the answer does not fit the types of the process.

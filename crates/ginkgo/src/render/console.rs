@@ -1,7 +1,6 @@
-//! Writes `e2e.log`: the output of Ginkgo's default reporter with `-v` and without colours, if it gets a
-//! report after each spec (and is not called while the spec runs). This is a block for each spec with its
-//! captured output, the summary of failures, and the counts. [`Console`] prints the same while a suite runs,
-//! with other settings.
+//! Writes `e2e.log` as Ginkgo's default reporter prints a parallel run with `-v` and without colours: a block for each
+//! finished spec with its captured output, the summary of failures, and the counts. [`Console`] prints the same format
+//! while a suite runs, with configurable settings.
 
 mod live;
 
@@ -18,8 +17,8 @@ use super::{
 use crate::report::{EntryVisibility, NodeType, SpecReport, SuiteHeader, duration};
 use crate::spec::SpecState;
 
-/// Writes the log of a target, one spec at a time: first the specs that were not selected, then the others
-/// by their end time.
+/// Writes the log, one spec at a time: first the specs that were not selected, then the others by end time. `dialect`
+/// is the Ginkgo version whose output is reproduced.
 ///
 /// # Errors
 /// If a report cannot be loaded or read, or the output cannot be written.
@@ -129,7 +128,7 @@ fn print_spec<W: Write>(
         return Ok(());
     }
     let mut heading = heading(spec, verbosity);
-    // A heading that is more than one sign says something by itself.
+    // A one-character heading is a progress mark, and is printed inline.
     if !with_content && heading.chars().count() == 1 {
         out.write_inline(0, out.palette.paint(state_style(spec.state), heading))?;
         return Ok(out.write_inline(0, if force_newlines { "\n" } else { "" })?);
@@ -169,7 +168,7 @@ fn print_spec<W: Write>(
     Ok(())
 }
 
-/// Whether the timeline has more than the failure at the end of the block.
+/// Whether the timeline has anything besides the failure, which is printed separately.
 fn shows_timeline(spec: &SpecReport, items: &[TimelineItem<'_>]) -> bool {
     if !spec.captured_ginkgo_writer_output.is_empty() {
         return true;

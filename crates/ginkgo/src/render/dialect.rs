@@ -2,9 +2,8 @@
 
 use crate::version::Version;
 
-/// How a version of Ginkgo writes reports. This is exact since 2.15.0 (Kubernetes 1.30). Older versions are
-/// treated as
-/// 2.15.0, and versions that are newer than this crate as the newest known one.
+/// The report format of one Ginkgo version. Output is reproduced exactly from 2.15.0 (Kubernetes 1.30) on. Older
+/// versions are treated as 2.15.0, and unknown newer versions as the newest known one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Dialect {
     version: Version,
@@ -26,7 +25,7 @@ impl Dialect {
         self.version
     }
 
-    /// Whether reports are rendered exactly as by this version itself.
+    /// Whether rendered reports exactly match this Ginkgo version's own output.
     pub fn is_exact(self) -> bool {
         self.version >= Self::OLDEST
     }

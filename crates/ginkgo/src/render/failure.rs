@@ -1,4 +1,4 @@
-//! Prints failures like the default reporter.
+//! Prints spec failures like Ginkgo's default reporter.
 
 use std::io::{self, Write};
 
@@ -8,7 +8,7 @@ use super::progress;
 use crate::report::Failure;
 use crate::spec::SpecState;
 
-/// The word for a state in upper case, which is printed in brackets.
+/// The state's name in upper case, which is printed in brackets.
 pub(super) fn state_label(state: SpecState) -> String {
     state.as_str().to_uppercase()
 }

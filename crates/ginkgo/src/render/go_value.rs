@@ -1,5 +1,5 @@
-//! The values of report entries. Ginkgo decodes them from JSON, and writes them again: as JSON in the JUnit
-//! file, and with `%+v` in a timeline.
+//! Formats the values of Ginkgo report entries (`AddReportEntry`) as Ginkgo does: as JSON in the JUnit file, and with
+//! Go's `%+v` in a spec's timeline.
 
 use std::fmt::Write as _;
 
@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::go_text::format_float;
 use crate::report::EntryValue;
 
-/// The value of an entry in a timeline: nothing for nil, or else the suite's own representation, or else
-/// the value itself.
+/// An entry's value as a timeline shows it. This is empty for nil. Otherwise it is the suite's own representation, with
+/// the formatted value as the fallback.
 pub(super) fn format_for_timeline(value: &EntryValue) -> String {
     match decode(value) {
         Value::Null => String::new(),
@@ -26,7 +26,7 @@ pub(super) fn as_json(value: &EntryValue) -> String {
     out
 }
 
-/// Ginkgo cannot read a report if this is not JSON, so a missing value is the same as nil.
+/// Decodes the entry's `AsJSON` field. A missing or invalid value, which Ginkgo itself would reject, becomes nil.
 fn decode(value: &EntryValue) -> Value {
     serde_json::from_str(&value.as_json).unwrap_or(Value::Null)
 }

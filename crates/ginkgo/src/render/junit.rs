@@ -1,6 +1,6 @@
-//! Writes `junit_01.xml` like Kubernetes' test framework. This is Ginkgo's JUnit report without timelines
-//! of passed and skipped specs, without failure messages in attributes, and without labels in names. The
-//! cases are sorted by full text and start time. It can also write the complete report.
+//! Writes JUnit reports in two flavors: Ginkgo's complete report, and the abridged `junit_01.xml` of Kubernetes' test
+//! framework. The abridged report omits timelines of passed and skipped specs, failure messages in attributes, and
+//! labels in names. Its cases are sorted by full text and start time.
 
 use std::io::{BufWriter, Write};
 
@@ -12,7 +12,8 @@ use super::{Dialect, RenderError, ReportSource, failure, go_text, go_value, orde
 use crate::report::{SpecReport, SuiteHeader, duration};
 use crate::spec::{SpecState, full_text};
 
-/// Writes the JUnit file of a target, one spec at a time.
+/// Writes Kubernetes' abridged JUnit report, one spec at a time. `dialect` is the Ginkgo version whose output is
+/// reproduced.
 ///
 /// # Errors
 /// If a report cannot be loaded or read, or the output cannot be written.
@@ -36,12 +37,12 @@ pub fn write_complete<S: ReportSource + ?Sized>(
     write_as(JunitFlavor::Complete, source, dialect, out)
 }
 
-/// How much a file has.
+/// Which variant of the JUnit report to write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum JunitFlavor {
-    /// As much as Kubernetes' JUnit report has.
+    /// Kubernetes' abridged JUnit report.
     Kubernetes,
-    /// As much as Ginkgo's own JUnit report has.
+    /// Ginkgo's full JUnit report.
     Complete,
 }
 
@@ -241,7 +242,7 @@ fn case_name(spec: &SpecReport, dialect: Dialect, flavor: JunitFlavor) -> String
     name.trim().to_owned()
 }
 
-/// The text after `owner:` in the last label that begins with it and has no line end.
+/// The value of the last `owner:` label that has no newline.
 fn owner(spec: &SpecReport) -> &str {
     let mut owner = "";
     for label in spec.labels() {
@@ -279,7 +280,7 @@ fn write_outcome<W: Write>(
 /// The outcome of a case in a JUnit file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
-    /// A spec that passed has no such element.
+    /// No `<skipped>`, `<failure>`, or `<error>` element.
     Passed,
     /// `<skipped>` with this message.
     Skipped(String),

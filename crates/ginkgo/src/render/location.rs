@@ -1,11 +1,11 @@
-//! The block that identifies a spec: its texts, labels, constraints, and location.
+//! Renders the block that identifies a spec in Ginkgo's console output: its texts, labels, constraints, and location.
 
 use super::go_text::indented;
 use super::palette::state_style;
 use super::{Dialect, Palette};
 use crate::report::{FailureContext, Location, SpecReport};
 
-/// The locations in the block.
+/// Which source locations the block shows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ShownLocation {
     /// The location of the leaf, and also that of the failed node if it is a different one.
@@ -20,7 +20,6 @@ pub(super) enum ShownLocation {
 struct Level<'a> {
     text: String,
     location: Option<&'a Location>,
-    /// The level's labels, and its version constraints.
     labels_and_constraints: [&'a [String]; 2],
 }
 
@@ -68,7 +67,7 @@ pub(super) fn format_spec_block(
     out + "\n" + &location_lines(report, shown_location, palette)
 }
 
-/// The levels of a spec from the outside in, and the index of the one that has failed, or else of the leaf.
+/// The levels of a spec, outermost first, and the index of the level to highlight: the failed level, or else the leaf.
 fn levels(report: &SpecReport, palette: Palette) -> (Vec<Level<'_>>, usize) {
     let containers = report.container_hierarchy_texts.iter().enumerate();
     let mut levels = Vec::from_iter(containers.map(|(index, text)| {
@@ -146,7 +145,7 @@ fn bracketed_list(items: &[impl std::borrow::Borrow<str>], palette: Palette) -> 
     format!(" {}", palette.paint("coral", format_args!("[{}]", items.join(", "))))
 }
 
-/// `component: [>= 1.0.0 < 2.0.0], other: [...]`.
+/// Formats version constraints by component: `component: [>= 1.0.0 < 2.0.0], other: [...]`.
 pub(super) fn format_component_constraints<'a>(
     components: impl IntoIterator<Item = (&'a str, Vec<&'a str>)>,
 ) -> String {

@@ -1,4 +1,5 @@
-//! Writes a JUnit file for all targets of a run.
+//! Writes one JUnit file for a test matrix. Each cell of the matrix is a *target*: one cluster configuration under
+//! test.
 
 use std::io::{BufWriter, Write};
 
@@ -14,7 +15,7 @@ pub struct MatrixTarget<'a, S: ?Sized> {
     pub name: &'a str,
     /// The target's merged report.
     pub source: &'a S,
-    /// The dialect of the target's suite.
+    /// The report format of the Ginkgo version that the target's suite was built with.
     pub dialect: Dialect,
 }
 

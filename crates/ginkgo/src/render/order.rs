@@ -1,13 +1,12 @@
-//! The orders in which the specs of a merged report are written.
+//! Sorts the specs of a Ginkgo report for the log and for the JUnit file.
 
 use std::cmp::Ordering;
 
 use super::{Dialect, ReportSource};
 use crate::report::GoTime;
 
-/// The order in the log. Specs that were not selected come first, in the order of the report, which is that
-/// of the dry run. All others follow by their end time. A report without one, such as that of a spec that
-/// was skipped after a failure in its Ordered container, is sorted by its start time.
+/// Spec indices in log order. Unselected specs come first, in report order. All others follow by end time. A spec
+/// without an end time, such as one skipped after a failure in its Ordered container, is sorted by its start time.
 pub fn log_order<S: ReportSource + ?Sized>(source: &S) -> Vec<usize> {
     let mut order: Vec<usize> = (0..source.len()).collect();
     order.sort_by(|&a, &b| {
@@ -27,8 +26,8 @@ fn end_or_start<'a>(end: &'a GoTime, start: &'a GoTime) -> &'a GoTime {
     if end.is_zero() { start } else { end }
 }
 
-/// The order in the JUnit file: by full text, then by start time, as in Kubernetes' test framework. If both
-/// are the same, it is the order of the report.
+/// Spec indices in JUnit order: by full text, then by start time, as in Kubernetes' test framework. Ties keep the
+/// report order.
 pub fn junit_order<S: ReportSource + ?Sized>(source: &S, dialect: Dialect) -> Vec<usize> {
     let texts: Vec<String> =
         (0..source.len()).map(|index| source.summary(index).full_text(dialect.version())).collect();

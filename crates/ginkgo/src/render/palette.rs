@@ -23,7 +23,7 @@ const STYLES: [(&str, &str); 15] = [
     ("blue", "\x1b[38;5;12m"),
 ];
 
-/// Whether styles become escape sequences, or nothing.
+/// Whether output is coloured with ANSI escape sequences.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Palette {
     /// No colours, as with `--no-color`.
@@ -34,13 +34,13 @@ pub enum Palette {
 }
 
 impl Palette {
-    /// A text in some styles, such as `red bold`.
+    /// Wraps `text` in the given space-separated styles, such as `red bold`.
     #[must_use]
     pub fn paint(self, styles: &str, text: impl std::fmt::Display) -> String {
         format!("{}{text}{}", self.escape_codes(styles), self.escape_codes("/"))
     }
 
-    /// The escape sequences that turn some styles on.
+    /// The escape sequences that enable the given space-separated styles.
     pub(super) fn escape_codes(self, styles: &str) -> String {
         if self == Self::Plain {
             return String::new();
@@ -49,8 +49,8 @@ impl Palette {
         styles.split(' ').filter_map(code).collect()
     }
 
-    /// Replaces tags such as `{{red}}` once, from left to right. Ginkgo does that in every *format*, even if it contains
-    /// text from the suite. It does not change arguments.
+    /// Replaces tags such as `{{red}}` once, from left to right. Ginkgo does that in every format string, even if it
+    /// contains text from the suite, but not in format arguments.
     pub(super) fn expand_tags(self, text: &str) -> Cow<'_, str> {
         if !text.contains("{{") {
             return Cow::Borrowed(text);

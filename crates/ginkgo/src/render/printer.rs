@@ -1,5 +1,5 @@
-//! The output of Ginkgo's default reporter: text that continues the current line, blocks on lines of their
-//! own, and delimiters that are never repeated.
+//! The output primitives of Ginkgo's default reporter: inline text, blocks on their own lines, and delimiters that are
+//! never repeated.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -16,15 +16,16 @@ pub(super) struct Printer<W> {
     after_delimiter: bool,
     pub(super) settings: Settings,
     pub(super) palette: Palette,
-    /// How many bytes were written, and which of them are commands to GitHub.
+    /// The number of bytes written so far.
     bytes_written: usize,
+    /// The byte ranges of the output that are GitHub workflow commands.
     github_command_ranges: Vec<Range<usize>>,
 }
 
 // === impl Printer ===
 
 impl Printer<Vec<u8>> {
-    /// Takes what was written, with the places of the commands in it.
+    /// Drains the output, and the byte ranges of its GitHub workflow commands.
     pub(super) fn take_output(&mut self) -> (Vec<u8>, Vec<Range<usize>>) {
         self.bytes_written = 0;
         (std::mem::take(&mut self.out), std::mem::take(&mut self.github_command_ranges))
@@ -53,7 +54,7 @@ impl<W: Write> Printer<W> {
         self.out
     }
 
-    /// Writes text directly after the last one.
+    /// Continues the current line.
     pub(super) fn write_inline(&mut self, indent: usize, text: impl AsRef<[u8]>) -> io::Result<()> {
         let text = indented(indent, text.as_ref());
         let Some(last) = text.last() else {
@@ -76,7 +77,7 @@ impl<W: Write> Printer<W> {
         self.end_line()
     }
 
-    /// Writes a block in some styles.
+    /// Writes a block in the given styles.
     pub(super) fn styled_block(
         &mut self,
         indent: usize,
@@ -86,7 +87,7 @@ impl<W: Write> Printer<W> {
         self.write_block(indent, self.palette.paint(styles, text))
     }
 
-    /// Continues the current line in some styles, and ends it.
+    /// Continues the current line in the given styles, and ends it.
     pub(super) fn styled_line(
         &mut self,
         indent: usize,
@@ -96,7 +97,7 @@ impl<W: Write> Printer<W> {
         self.write_inline(indent, self.palette.paint(styles, text) + "\n")
     }
 
-    /// Writes a command to GitHub, on exactly one line.
+    /// Writes a GitHub workflow command, on exactly one line.
     pub(super) fn github_command(&mut self, indent: usize, text: &str) -> io::Result<()> {
         self.end_line()?;
         let start = self.bytes_written;

@@ -1,15 +1,15 @@
-//! Prints progress reports: what a node was doing when a report was requested, or when it timed out or was
-//! interrupted.
+//! Prints Ginkgo's progress reports, which show what a Ginkgo node was doing when a report was requested, or when it
+//! timed out or was interrupted.
 
 use std::io::{self, Write};
 
 use super::printer::Printer;
 use crate::report::{FunctionCall, GoTime, Goroutine, NodeType, ProgressReport, duration};
 
-/// How many lines are shown at the end of a long writer output.
+/// How many of the last lines of a long `GinkgoWriter` output are shown.
 const MAX_OUTPUT_LINES: usize = 10;
 
-/// The style of what runs at the moment.
+/// The style of the running spec, node, and step.
 const CURRENT_STYLE: &str = "bold orange";
 
 /// Prints a progress report, and its writer output if `with_output` is set.
@@ -47,7 +47,7 @@ pub(super) fn print_live<W: Write>(
     out.delimiter(1)
 }
 
-/// Prints the spec, node, and step that run. Returns the indentation of the last of them.
+/// Prints the running spec, node, and step. Returns the indentation of the last of them.
 fn print_position<W: Write>(
     out: &mut Printer<W>,
     mut indent: usize,
@@ -100,7 +100,7 @@ fn print_details<W: Write>(
     print_goroutines(out, indent, report)
 }
 
-/// `(Spec Runtime: 1.2s)` and the like.
+/// Formats the time since `start`, such as `1.2s`.
 fn format_elapsed(now: &GoTime, start: &GoTime) -> String {
     duration::display(duration::round_to_millis(now.since(start)))
 }

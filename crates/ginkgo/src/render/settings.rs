@@ -5,7 +5,7 @@
 pub enum Verbosity {
     /// `--succinct`.
     Succinct,
-    /// A dot for each.
+    /// A dot for each spec.
     #[default]
     Normal,
     /// `-v`.
@@ -14,7 +14,7 @@ pub enum Verbosity {
     VeryVerbose,
 }
 
-/// What the console shows. The default is Ginkgo's.
+/// Console output settings, with Ginkgo's defaults.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Settings {
     /// How much is shown.

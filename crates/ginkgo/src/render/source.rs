@@ -1,4 +1,4 @@
-//! The source of a target's reports for the renderers.
+//! Gives the log, JUnit, and JSON renderers access to a Ginkgo report, without loading all of it into memory.
 
 use std::convert::Infallible;
 use std::error::Error;
@@ -6,8 +6,8 @@ use std::error::Error;
 use super::RenderError;
 use crate::report::{Report, ReportError, SpecReport, SpecSummary, SuiteHeader};
 
-/// The merged report of a target. Its summaries are in memory, and the reports themselves are loaded one by
-/// one.
+/// A suite report, merged from all processes. A summary of each spec is in memory; full spec reports are loaded on
+/// demand.
 pub trait ReportSource {
     /// Why a report could not be loaded.
     type Error: Error + Send + Sync + 'static;
@@ -64,7 +64,7 @@ impl MemorySource {
     /// A source from a suite header and the JSON of its spec reports.
     ///
     /// # Errors
-    /// If one of them is not a spec report.
+    /// If an item of `specs` is not a spec report.
     pub fn new(
         suite: SuiteHeader,
         specs: impl IntoIterator<Item = Vec<u8>>,

@@ -1,4 +1,4 @@
-//! Prints the timeline of a spec: its writer output, and everything that happened in between.
+//! Prints a spec's timeline: its `GinkgoWriter` output, interleaved with failures, report entries, and events.
 
 use std::io::{self, Write};
 
@@ -20,7 +20,7 @@ pub(super) enum TimelineDetail {
     VeryVerbose,
 }
 
-/// Something that happened in a spec.
+/// An item in a spec's timeline.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum TimelineItem<'a> {
     Failure(&'a Failure),
@@ -30,10 +30,10 @@ pub(super) enum TimelineItem<'a> {
     Event(&'a SpecEvent),
 }
 
-/// Everything that happened, in order. With [`TimelineDetail::Verbose`], moments that `-v` hides are left out.
+/// The spec's timeline items, in order. With [`TimelineDetail::Verbose`], items that `-v` hides are left out.
 ///
-/// Ginkgo numbers the moments of a spec, so their order is clear. Only reports by other programs have
-/// moments with the same number; these keep the order in which they are added here.
+/// Items are sorted by Ginkgo's sequence number. Only reports that Ginkgo did not write can repeat a number; ties keep
+/// the order in which items are added here.
 pub(super) fn items(report: &SpecReport, detail: TimelineDetail) -> Vec<TimelineItem<'_>> {
     let mut items = Vec::new();
     if !report.failure.is_zero() {
@@ -57,7 +57,7 @@ pub(super) fn items(report: &SpecReport, detail: TimelineDetail) -> Vec<Timeline
     items
 }
 
-/// Prints the writer output with `items` in between. Each of them follows the output that came before it.
+/// Prints the `GinkgoWriter` output, with each of `items` inserted at its offset.
 pub(super) fn print<W: Write>(
     out: &mut Printer<W>,
     indent: usize,
@@ -118,7 +118,7 @@ pub(super) fn print_entry<W: Write>(
     entry: &ReportEntry,
 ) -> io::Result<()> {
     let time = entry.time.console();
-    // The style tags matter, because a name can end with braces.
+    // Tags are expanded after the name is inserted, as in Ginkgo. The order matters if the name ends with braces.
     let title =
         format!("{{{{bold}}}}{}{{{{gray}}}} - {} @ {time}{{{{/}}}}", entry.name, entry.location);
     out.write_block(indent, &*out.palette.expand_tags(&title))?;

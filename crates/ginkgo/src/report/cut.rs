@@ -1,6 +1,6 @@
-//! Makes a report smaller while it arrives, without ever holding all of it. Long texts lose their middle, and
-//! long lists their end. Everything else stays, so the spec keeps its name and state. Each spec report that
-//! lost something gets an entry that says what.
+//! Truncates an oversized Ginkgo JSON report as it streams in, without ever holding all of it. Long strings lose their
+//! middle, and long arrays their end. Everything else stays, so the spec keeps its name and state. Each truncated spec
+//! report gets a report entry that lists what was removed.
 //!
 //! `serde_json` cannot do this, because it holds each string as a whole.
 
@@ -13,61 +13,62 @@ use thiserror::Error;
 
 pub use crate::compat::report_cut_names::*;
 
-/// The name of the entry that says what was cut.
+/// The name of the report entry that lists what was removed.
 pub const ENTRY: &str = "Multibeam has cut this report";
 
-/// The deepest nesting that is followed. Ginkgo's reports have less than ten levels.
+/// Maximum JSON nesting. Ginkgo's reports have fewer than ten levels.
 const MAX_DEPTH: usize = 64;
 
 /// The field that the offsets of a timeline refer to.
 const WRITER_OUTPUT_FIELD: &str = "CapturedGinkgoWriterOutput";
 
-/// The bytes are not a report, or are too many even without long texts and lists.
+/// The input is not a report, or is too large even with its strings and arrays truncated.
 #[derive(Debug, Error, PartialEq, Eq)]
 #[error("expected a report that can be cut")]
 pub struct TruncationError;
 
-/// Takes a report in pieces, and makes a smaller one of it.
+/// Reads a report in chunks, and produces a truncated copy.
 #[derive(Debug)]
 pub struct Cutter {
     /// The size that the result stays below, in bytes.
     limit: usize,
-    /// A text keeps this many bytes of its beginning, and up to twice as many of its end.
+    /// A string keeps this many bytes of its start, and up to twice as many of its end.
     string_part_bytes: usize,
     /// A list that has this many bytes gets no more items.
     max_list_bytes: usize,
-    /// How many objects and lists are around a spec report.
+    /// How many objects and lists enclose a spec report.
     spec_depth: usize,
     out: Vec<u8>,
     open_containers: Vec<OpenContainer>,
     string: Option<OpenString>,
-    /// Where the last text is in `out`, without its quotes.
+    /// The range of the last string in `out`, without its quotes.
     last_string: Range<usize>,
-    /// What the current spec report has lost, by field.
+    /// How much was removed from the current spec report, by field.
     cuts: BTreeMap<String, RemovedAmount>,
     removed_writer_output: Option<RemovedSpan>,
 }
 
-/// An object or list that has not ended.
+/// A JSON object or list that is not closed yet.
 #[derive(Debug)]
 struct OpenContainer {
     start: usize,
     is_list: bool,
     /// Where the last key of an object is in `out`.
     key: Range<usize>,
-    /// Where the items of a full list end in `out`.
+    /// Where the kept items end in `out`, once the list has reached its size limit.
     kept_items_end: Option<usize>,
 }
 
-/// A text that has not ended. It is in `out` in up to three parts: its beginning, and the two latest ones.
+/// A JSON string that is not closed yet. It is read in parts of about equal size, of which `out` keeps the first and
+/// the last two.
 #[derive(Debug, Default)]
 struct OpenString {
     start: usize,
     /// Where the current part begins in `out`.
     part_start: usize,
-    /// The text's length so far, without escapes.
+    /// The string's unescaped length so far.
     length: usize,
-    /// The end of the text's beginning: the place in `out`, and the length without escapes.
+    /// The end of the first part: its offset in `out`, and its unescaped length.
     head: Option<(usize, usize)>,
     /// The length without escapes up to the current part.
     length_before_part: usize,
@@ -92,12 +93,12 @@ struct RemovedAmount {
     items: usize,
 }
 
-/// What is missing in a text, in bytes without escapes.
+/// The span that was removed from a string, in unescaped bytes.
 #[derive(Debug, Clone, Copy)]
 struct RemovedSpan {
     start: usize,
     length: usize,
-    /// The length of the notice that stands there instead.
+    /// The length of the notice that replaces the span.
     notice_length: usize,
 }
 
@@ -108,14 +109,14 @@ impl Cutter {
         Self::new(limit, limit / 256, 0)
     }
 
-    /// A cutter for the report of a suite that is larger than `limit` bytes. Each of its specs keeps little.
+    /// A cutter for a suite report that is larger than `limit` bytes. It truncates each spec much harder.
     #[must_use]
     pub fn of_suite(limit: usize) -> Self {
         Self::new(limit, limit / 8192, 2)
     }
 
     fn new(limit: usize, string_bytes: usize, spec_depth: usize) -> Self {
-        // Keys, states, and times are texts as well.
+        // Keys, states, and times are strings too, and must stay intact.
         let string_bytes = string_bytes.max(256);
         Self {
             limit,
@@ -131,10 +132,10 @@ impl Cutter {
         }
     }
 
-    /// Takes the next bytes.
+    /// Processes the next chunk.
     ///
     /// # Errors
-    /// [`TruncationError`]. Other mistakes in the JSON are left to whoever reads the result.
+    /// [`TruncationError`]. Other JSON errors are left to the parser of the result.
     pub fn push(&mut self, mut bytes: &[u8]) -> Result<(), TruncationError> {
         while let Some((&byte, rest)) = bytes.split_first() {
             match &mut self.string {
@@ -157,7 +158,7 @@ impl Cutter {
         Ok(())
     }
 
-    /// The smaller report.
+    /// Returns the truncated report.
     #[must_use]
     pub fn finish(self) -> Vec<u8> {
         self.out
@@ -203,7 +204,7 @@ impl Cutter {
         Ok(())
     }
 
-    /// Drops the item that has ended if its list was full before it.
+    /// Handles the end of a list item. Drops the item if the list had already reached its size limit.
     fn end_item(&mut self) {
         let is_spec_list = self.open_containers.len() == self.spec_depth;
         let max_bytes = if is_spec_list { self.limit / 2 } else { self.max_list_bytes };
@@ -229,7 +230,7 @@ impl Cutter {
             self.out.splice(head_end..head_end, notice.bytes());
             let field = self.field_path();
             if field == WRITER_OUTPUT_FIELD {
-                // Each of its two line breaks is written with two bytes.
+                // Each of the notice's two line breaks is a two-byte escape.
                 self.removed_writer_output = Some(RemovedSpan {
                     start: head_length,
                     length: string.removed_bytes,
@@ -250,7 +251,7 @@ impl Cutter {
         keys.map(String::from_utf8_lossy).collect::<Vec<_>>().join(".")
     }
 
-    /// Makes a spec report that has lost something consistent again, and adds the entry that says so.
+    /// Makes a truncated spec report consistent again, and adds the [`ENTRY`].
     fn end_spec(&mut self, start: usize) -> Result<(), TruncationError> {
         let mut spec: Value =
             serde_json::from_slice(&self.out[start..]).map_err(|_| TruncationError)?;
@@ -290,14 +291,14 @@ impl Cutter {
 }
 
 impl OpenString {
-    /// Reads up to the closing quote, and returns what follows that, if it is among the bytes.
+    /// Reads up to the closing quote. Returns the bytes after it, or `None` if the string continues.
     fn read<'a>(
         &mut self,
         bytes: &'a [u8],
         out: &mut Vec<u8>,
         max_part_bytes: usize,
     ) -> Option<&'a [u8]> {
-        // This loop sees every byte of a report, so it calls nothing for most of them.
+        // This loop sees every byte of a report, so it avoids function calls for ordinary bytes.
         let (mut index, mut copied, mut written) = (0, 0, out.len() - self.part_start);
         while index < bytes.len() {
             let byte = bytes[index];
@@ -336,7 +337,7 @@ impl OpenString {
         bytes.get(index + 1..)
     }
 
-    /// Begins a part, and drops the one before the part that has ended, unless that is the beginning.
+    /// Starts a new part, and drops the second-latest complete part unless it is the first.
     fn next_part(&mut self, out: &mut Vec<u8>) {
         let (head_end, length) = *self.head.get_or_insert((out.len(), self.length));
         if self.part_start > head_end {
@@ -347,8 +348,8 @@ impl OpenString {
     }
 }
 
-/// Moves the moments of the timeline to where their output is now. And the value of an entry is JSON within a
-/// text: if that was cut, Ginkgo could not read the report.
+/// Adjusts timeline offsets for the removed output. Also quotes each truncated `AsJSON` value, because Ginkgo cannot
+/// read a report in which that string is not valid JSON.
 fn repair(value: &mut Value, removed_writer_output: Option<RemovedSpan>) {
     match value {
         Value::Array(items) => {

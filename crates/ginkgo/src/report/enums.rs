@@ -1,9 +1,9 @@
-//! Ginkgo's enumerations. Its JSON has them as words; the zero value is `null` or missing.
+//! Ginkgo's enumerations. Its JSON encodes them as strings; the zero value is `null` or missing.
 
 use serde::{Deserialize, Deserializer};
 
-/// Declares an enumeration with a word for each value. As in Ginkgo's own decoder, an unknown word becomes
-/// the first value.
+/// Declares an enumeration with a string for each value. As in Ginkgo's own decoder, an unknown string becomes the
+/// first value.
 macro_rules! string_enum {
     ($(#[$meta:meta])* $name:ident { $(#[$zero_meta:meta])* $zero:ident = $zero_word:literal,
         $($(#[$value_meta:meta])* $value:ident = $word:literal,)* }) => {
@@ -17,10 +17,10 @@ macro_rules! string_enum {
         }
 
         impl $name {
-            /// The words of all values but zero, in Ginkgo's order.
+            /// The names of all values but zero, in Ginkgo's order.
             pub(crate) const WORDS: &[&str] = &[$($word,)*];
 
-            /// Ginkgo's word for this value.
+            /// Ginkgo's name for this value.
             pub fn as_str(self) -> &'static str {
                 match self {
                     Self::$zero => $zero_word,
@@ -28,7 +28,7 @@ macro_rules! string_enum {
                 }
             }
 
-            /// The value for a word.
+            /// Parses Ginkgo's name for a value. An unknown name gives the zero value.
             #[must_use]
             pub fn from_word(word: &str) -> Self {
                 match word {
@@ -90,7 +90,7 @@ string_enum! {
         ReportBeforeSuite = "ReportBeforeSuite",
         /// Gets the suite report.
         ReportAfterSuite = "ReportAfterSuite",
-        /// A clean-up that belongs to nothing.
+        /// A clean-up without a scope.
         CleanupInvalid = "DeferCleanup",
         /// A spec's clean-up.
         CleanupAfterEach = "DeferCleanup (Each)",
@@ -98,7 +98,7 @@ string_enum! {
         CleanupAfterAll = "DeferCleanup (All)",
         /// The suite's clean-up.
         CleanupAfterSuite = "DeferCleanup (Suite)",
-        /// A failure hook that belongs to nothing, since 2.34.
+        /// A failure hook without a scope, since 2.34.
         OnFailureInvalid = "DeferOnFailure",
         /// A spec's failure hook, since 2.34.
         OnFailureEach = "DeferOnFailure (Each)",
@@ -156,11 +156,11 @@ string_enum! {
     SpecEventType {
         /// Go's zero value.
         Invalid = "INVALID SPEC EVENT",
-        /// A By() began.
+        /// A By() started.
         ByStart = "By",
         /// A By() with a callback ended.
         ByEnd = "By (End)",
-        /// A node began.
+        /// A node started.
         NodeStart = "Node",
         /// A node ended.
         NodeEnd = "Node (End)",

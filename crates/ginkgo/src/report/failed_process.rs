@@ -1,12 +1,12 @@
-//! An additional report for a suite process that failed, although its own reports do not say so. Readers of
-//! a merged report find it in the same place as a failed suite node.
+//! A synthetic report for a suite process that failed without reporting a failure itself. In a merged report it appears
+//! like a failed suite node.
 
 use multibeam_model::outcome::SUITE_PROCESS;
 use serde_json::json;
 
 use super::{GoTime, SpecReport};
 
-/// Why a suite process failed, for people.
+/// A human-readable account of a suite process's failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailedProcess {
     /// The reason, as far as it is known.
@@ -22,19 +22,17 @@ pub struct FailedProcess {
 // === impl FailedProcess ===
 
 impl FailedProcess {
-    /// The name in the report. It is the same for all processes, because the reports of several runs are
-    /// compared by name.
+    /// The node name in the report. All processes share one name, because results are matched across runs by name.
     pub const NAME: &str = SUITE_PROCESS;
 
-    /// The type of node in the report. Ginkgo has none for processes. This one is the closest: such nodes
-    /// run after all specs, have a name, and can exist even if the suite has none, because Ginkgo itself
-    /// adds some.
+    /// The node type in the report. Ginkgo has no type for processes. `ReportAfterSuite` fits best: such nodes run
+    /// after all specs, have a name, and can appear in any suite, because Ginkgo adds some itself.
     const NODE_TYPE: &str = "ReportAfterSuite";
 
-    /// How many bytes of the output are in a message.
+    /// The limit on the output that a message quotes.
     const MAX_OUTPUT_BYTES: usize = 600;
 
-    /// The message for people: the reason, and the last lines of the output.
+    /// The message for users: the reason, and the last lines of the output.
     #[must_use]
     pub fn message(reason: &str, output: &str) -> String {
         match last_lines(output.trim_end(), Self::MAX_OUTPUT_BYTES) {
@@ -70,7 +68,7 @@ impl FailedProcess {
     }
 }
 
-/// The last lines of a text that fit into this many bytes, or the end of the last line if it is too long.
+/// The last complete lines of `text` that fit into `max_bytes`. If the last line alone is too long, returns its end.
 #[must_use]
 pub fn last_lines(text: &str, max_bytes: usize) -> &str {
     let from = (text.len().saturating_sub(max_bytes)..).find(|index| text.is_char_boundary(*index));

@@ -1,4 +1,5 @@
-//! A complete spec report, which is only in memory while the spec is rendered.
+//! Rust versions of Ginkgo's `types.SpecReport` and its nested types. A full report is in memory only while its spec is
+//! rendered.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -192,8 +193,8 @@ impl SpecReport {
         )
     }
 
-    /// The constraints for each component. As in Ginkgo, the first level is not changed, and from the
-    /// second level on, equal neighbours are merged.
+    /// The version constraints of each component, from all containers and the leaf. As in Ginkgo, adjacent duplicates
+    /// are removed only if several nodes constrain the same component.
     pub fn component_sem_ver_constraints(&self) -> BTreeMap<&str, Vec<&str>> {
         let containers = self.container_hierarchy_component_sem_ver_constraints.iter().flatten();
         let mut merged: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

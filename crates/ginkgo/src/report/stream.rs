@@ -16,14 +16,14 @@ use super::{ReportError, SuiteHeader};
 /// The byte order mark, which some editors put in front of text in UTF-8.
 const UTF8_BOM: &[u8] = &[0xef, 0xbb, 0xbf];
 
-/// Reads the file that `--ginkgo.json-report` writes, and calls `on_spec` with every spec report as a `T`, in
-/// the order of the file. Anything that `T` does not have is skipped in the stream, however long it is; in
-/// a [`SpecSummary`](super::SpecSummary), for example, this is the captured output. Returns the parts of
-/// the suites themselves, in the same order.
+/// Reads the file that `--ginkgo.json-report` writes, and calls `on_spec` with every spec report as a `T`, in file
+/// order. Fields that `T` lacks are skipped in the stream, however long they are; for a
+/// [`SpecSummary`](super::SpecSummary), that includes the captured output. Returns the suite headers, also in file
+/// order.
 ///
 /// # Errors
-/// If the input cannot be read, or is not a list of suite reports. `on_spec` has been called for everything
-/// before that.
+/// If the input cannot be read, or is not a list of suite reports. `on_spec` has been called for every spec before the
+/// error.
 pub fn read_reports<T: DeserializeOwned>(
     mut json: impl Read,
     mut on_spec: impl FnMut(T),
@@ -43,19 +43,19 @@ pub fn read_reports<T: DeserializeOwned>(
     Ok(headers)
 }
 
-/// The most bytes of a suite report without its specs. They take forty times as much in memory.
+/// Maximum size of a suite report without its specs. Once parsed, it takes forty times as much memory.
 const MAX_HEADER_BYTES: usize = 4 << 20;
 
-/// The list of suite reports.
+/// Visits the list of suite reports.
 struct SuiteListVisitor<'a, T, F> {
     on_spec: &'a mut F,
     spec_type: PhantomData<T>,
 }
 
-/// A suite report.
+/// Visits one suite report.
 struct SuiteVisitor<'a, T, F>(SuiteListVisitor<'a, T, F>);
 
-/// The spec reports of a suite report. Go writes an empty list as `null`.
+/// Visits the spec reports of a suite report. Go writes an empty list as `null`.
 struct SpecListVisitor<'a, T, F>(SuiteListVisitor<'a, T, F>);
 
 impl<T, F> SuiteListVisitor<'_, T, F> {

@@ -1,4 +1,4 @@
-//! Reports for specs that do not have one, because their process was lost, or because they never began.
+//! Synthesizes Ginkgo reports for specs that have none, because their process was lost or they never started.
 
 use std::collections::BTreeMap;
 
@@ -8,28 +8,28 @@ use serde_json::{Value, json};
 use super::{GoTime, ReportError};
 use crate::spec::SpecState;
 
-/// What is known about a spec without a report.
+/// The outcome to record for a spec without a report.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Substitute {
-    /// `interrupted` for a spec that was lost while it ran, and `skipped` for one that never began.
+    /// `interrupted` for a spec that was lost while it ran, and `skipped` for one that never started.
     pub state: SpecState,
     /// The reason, which becomes the failure message. Empty for a spec that was skipped with its whole suite.
     pub message: String,
-    /// When the spec began, or the zero time if it never did.
+    /// When the spec started, or the zero time if it never did.
     pub start_time: GoTime,
-    /// When the spec was lost, or the zero time if it never began.
+    /// When the spec was lost, or the zero time if it never started.
     pub end_time: GoTime,
-    /// The process that ran it, or 0 if there was none.
+    /// The number of the Ginkgo process that ran the spec, or 0 if none did.
     pub parallel_process: i64,
-    /// The last output of that process.
+    /// The last output of the process that ran the spec.
     pub output: String,
 }
 
 // === impl Substitute ===
 
 impl Substitute {
-    /// Makes the report from the dry run's report of the same spec. Texts, locations, labels, and
-    /// everything else that describes the spec are kept; everything about its run is replaced.
+    /// Builds a report from the spec's report in a Ginkgo dry run. Fields that describe the spec, such as texts,
+    /// locations, and labels, are kept. Fields that describe its execution are replaced.
     ///
     /// # Errors
     /// If `dry_run` is not a spec report.

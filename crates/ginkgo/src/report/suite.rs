@@ -1,4 +1,4 @@
-//! The report of a suite without its spec reports, and the list of reports in a file.
+//! Ginkgo's suite-level report types, and the parser for its JSON report files.
 
 use std::collections::BTreeMap;
 
@@ -155,8 +155,9 @@ impl Report {
         Ok(Self { suite: SuiteHeader::parse(json)?, specs })
     }
 
-    /// Adds the report of another process, as Ginkgo's `Report.Add` does. Fields that both have keep the
-    /// value of this report, the times cover both, and the sum succeeded only if both did.
+    /// Merges in the report of another process, as Ginkgo's `Report.Add` does. Specs and failure reasons are combined,
+    /// the time range covers both reports, and the result succeeds only if both did. Other fields keep this report's
+    /// values.
     pub fn add(&mut self, other: Self) {
         let Self { suite: theirs, specs } = other;
         let ours = &mut self.suite;

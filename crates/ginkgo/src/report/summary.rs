@@ -1,4 +1,4 @@
-//! The small form of a spec report, which stays in memory for every spec of a target.
+//! A summary of a Ginkgo spec report, small enough to keep in memory for every spec.
 
 use serde::Deserialize;
 
@@ -26,13 +26,13 @@ pub struct SpecSummary {
     pub line: i64,
     /// All labels, outermost first, without duplicates.
     pub labels: Vec<String>,
-    /// When the spec began, or when it was skipped.
+    /// When the spec started, or when it was skipped.
     pub start_time: GoTime,
     /// When the spec ended; zero for a spec that did not run.
     pub end_time: GoTime,
     /// How long the spec ran, in nanoseconds.
     pub run_time: i64,
-    /// Number of the process in its session.
+    /// The number of the Ginkgo parallel process that ran the spec.
     pub parallel_process: i64,
     /// Whether the spec ran in parallel. Only in the JSON of Ginkgo since 2.33.1.
     pub running_in_parallel: bool,
@@ -93,8 +93,8 @@ impl SpecSummary {
         full_text(&self.container_texts, &self.leaf_text, ginkgo)
     }
 
-    /// Whether the spec was not selected or is pending: it is `skipped` without a message, or `pending`. That
-    /// includes `Skip("")`, which Ginkgo's JUnit files do not tell apart either.
+    /// Whether the spec is `pending`, or `skipped` without a message. A call to `Skip("")` also counts as unselected,
+    /// as in Ginkgo's JUnit files.
     pub fn is_unselected(&self) -> bool {
         match self.state {
             SpecState::Pending => true,
@@ -108,7 +108,7 @@ impl SpecSummary {
         self.state == SpecState::Passed && self.max_flake_attempts > 1 && self.num_attempts > 1
     }
 
-    /// Whether the spec failed after passed attempts.
+    /// Whether a `MustPassRepeatedly` spec failed after passing at least once.
     pub fn is_repeated(&self) -> bool {
         self.state.is_failure() && self.max_must_pass_repeatedly > 1 && self.num_attempts > 1
     }

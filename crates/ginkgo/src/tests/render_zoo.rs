@@ -1,5 +1,5 @@
-//! Reports of a real suite. The zoo runs with every Ginkgo version, alone and in parallel. Its reports
-//! survive our `report.json`, and are rendered byte for byte as by Ginkgo's own code.
+//! Runs the zoo, a real sample suite, with every Ginkgo version, in one process and in parallel. Its reports must
+//! round-trip through our `report.json`, and render byte for byte as with Ginkgo's own code.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! The initial state of Go's generator for every seed: its state after 7.8e12 numbers.
+//! The table that Go's random number generator mixes with every seed: the generator's state after 7.8e12 steps.
 //!
 //! The table is from Go's `math/rand`: Copyright 2009 The Go Authors, BSD-3-Clause. NOTICE has the license.
 

@@ -1,4 +1,4 @@
-//! Turns the JSON of an answer into a gob value.
+//! Converts a JSON response into Go's gob encoding, for Ginkgo's RPC protocol.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,8 @@ use super::gob::{BOOL, BYTES, GobWriter, INT, STRING, TypeId, TypeKind, TypeRegi
 use super::schema::Enumeration;
 use crate::report::GoTime;
 
-/// Writes JSON as a value of the type `id`, which is in a field with the name `field`. Keys that the type lacks are left out.
+/// Writes `json` as a gob value of the type `id`. `field` is the name of the enclosing struct field, by which enums are
+/// recognized. Keys that the type lacks are left out.
 pub(super) fn write_gob(
     out: &mut GobWriter,
     types: &TypeRegistry,

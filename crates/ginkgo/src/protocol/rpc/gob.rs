@@ -14,10 +14,10 @@ pub(super) const UINT: TypeId = 3;
 pub(super) const BYTES: TypeId = 5;
 pub(super) const STRING: TypeId = 6;
 
-/// The most types of one stream. Ginkgo has about 35.
+/// Maximum number of types per stream. Ginkgo has about 35.
 const MAX_TYPES: usize = 256;
 
-/// The largest definition of a type. That of `SpecReport` has about 800 bytes.
+/// Maximum size of a type definition. `SpecReport`'s is about 800 bytes.
 const MAX_DEFINITION_BYTES: usize = 4096;
 
 /// The deepest nesting of values.
@@ -30,7 +30,7 @@ pub(super) type TypeId = i64;
 pub(super) struct Type {
     pub(super) name: String,
     pub(super) kind: TypeKind,
-    /// The definition as it was sent. An answer of this type sends it back.
+    /// The definition as received. It is sent back to the client before a response of this type.
     pub(super) definition: Vec<u8>,
 }
 
@@ -118,7 +118,7 @@ impl<'a> GobReader<'a> {
 pub(super) struct TypeRegistry(BTreeMap<TypeId, Type>);
 
 impl TypeRegistry {
-    /// Adds a type. Its definition is a struct in which one field is set: that for the kind of the type.
+    /// Adds a type. Its definition is a struct with exactly one field set, whose number gives the kind of the type.
     pub(super) fn define(&mut self, id: TypeId, definition: &[u8]) -> Result<(), RpcError> {
         if self.0.len() >= MAX_TYPES || definition.len() > MAX_DEFINITION_BYTES {
             return Err(RpcError::Malformed);
@@ -165,7 +165,7 @@ impl TypeRegistry {
         })
     }
 
-    /// Reads a struct, and returns where the value of each field begins. A field that is zero has none.
+    /// Reads a struct, and returns a reader positioned at each field's value; `None` for zero values, which gob omits.
     pub(super) fn split_fields<'a>(
         &self,
         fields: &[Field],
@@ -179,7 +179,8 @@ impl TypeRegistry {
         Ok(values)
     }
 
-    /// Reads past a value with at most `depth` levels. Each value has at least one byte, so no count can make this slow.
+    /// Skips a value that is nested at most `depth` levels deep. Each item consumes at least one byte, so a bogus item
+    /// count cannot cause a long loop.
     pub(super) fn skip(
         &self,
         id: TypeId,

@@ -1,8 +1,8 @@
-//! What Ginkgo's JSON has and the types of a gob stream do not tell: the words for numbers, and the fields that are left out.
+//! Details of Ginkgo's JSON that gob type definitions lack: the names of enum values, and which fields are omitted.
 
 use crate::report::{EntryVisibility, FailureContext, NodeType, SpecEventType};
 
-/// The words of `types.SpecState`, in the order of its values.
+/// The names of the `types.SpecState` values, in order.
 const STATES: &[&str] =
     &["pending", "skipped", "passed", "failed", "aborted", "panicked", "interrupted", "timedout"];
 
@@ -15,7 +15,7 @@ pub(super) const NEWER_FIELDS: [&str; 5] = [
     "RunningInParallel",
 ];
 
-/// One of Ginkgo's enumerations, with the words of the values after zero.
+/// One of Ginkgo's enumerations, with the names of its non-zero values.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Enumeration {
     /// The values are 2, 4, 8, and so on.
@@ -37,7 +37,7 @@ impl Enumeration {
         })
     }
 
-    /// Each value with its word.
+    /// Each value with its name.
     pub(super) fn values(self) -> impl Iterator<Item = (u64, &'static str)> {
         let (Self::Bits(names) | Self::Sequential(names)) = self;
         (1..).zip(names).map(move |(position, name)| match self {
@@ -47,7 +47,7 @@ impl Enumeration {
     }
 }
 
-/// Whether the JSON of the struct `struct_name` leaves this field out if it is empty.
+/// Whether Ginkgo's JSON omits this field when it is empty (`omitempty`).
 pub(super) fn omits_empty_field(struct_name: &str, field: &str) -> bool {
     match struct_name {
         "CodeLocation" | "TimelineLocation" | "ProgressReport" => true,

@@ -14,7 +14,7 @@ use super::schema::{Enumeration, NEWER_FIELDS, omits_empty_field};
 use crate::protocol::{Body, ReceivedBody};
 use crate::report::GoTime;
 
-/// How much JSON is collected before the body gets it.
+/// How much JSON is buffered before it is pushed to the body.
 const CHUNK_BYTES: usize = 64 << 10;
 
 /// The zero value of every type: a number 0, a length of 0, or the end of a struct.
@@ -23,9 +23,10 @@ const ZERO: GobReader<'static> = GobReader(&[0]);
 /// The value of `types.NodeTypeIt`.
 const NODE_TYPE_IT: u64 = 4;
 
-/// Writes the JSON of one value into a body, which cuts it if it is too large.
+/// Writes the JSON of one gob value into a [`Body`], which truncates oversized JSON.
 pub(super) struct JsonWriter<'a> {
     types: &'a TypeRegistry,
+    /// Whether to write the spec report fields that Ginkgo 2.33.1 added to its JSON.
     has_newer_fields: bool,
     /// Whether the report of a suite is written without its specs.
     pub(super) omits_specs: bool,
@@ -43,9 +44,9 @@ impl<'a> JsonWriter<'a> {
         id: TypeId,
         mut value: GobReader<'_>,
     ) -> Result<ReceivedBody, RpcError> {
-        // This limits the depth of the recursion below.
+        // Skipping over a copy of the value first checks its depth, which bounds the recursion below.
         self.types.skip(id, &mut { value }, MAX_DEPTH)?;
-        // The only number that Ginkgo sends by itself is a state.
+        // The only bare number that Ginkgo sends is a spec state.
         self.value(id, "State", &mut value)?;
         self.body.push(&self.chunk)?;
         Ok(self.body.finish())
@@ -84,7 +85,7 @@ impl<'a> JsonWriter<'a> {
         };
         match enumeration.values().find(|(value, _)| *value == number) {
             Some((_, name)) => self.string(name.as_bytes()),
-            // A state that a later Ginkgo has added may be a failure.
+            // Reject unknown states, because a state added by a later Ginkgo could mean failure.
             None if field == "State" && number != 0 => Err(RpcError::Malformed),
             None => self.raw(b"null"),
         }
@@ -145,7 +146,8 @@ impl<'a> JsonWriter<'a> {
                 None if self.omits_specs && name == "SpecReports" => true,
                 None | Some(Ok(TypeKind::Opaque)) => false,
                 Some(_) if omits_empty_field(struct_name, name) => continue,
-                // Gob does not tell an empty list from none. Ginkgo makes empty ones for specs and for the suite's labels.
+                // Gob does not distinguish empty slices from nil. Ginkgo uses empty ones for specs and for the suite's
+                // labels.
                 Some(Ok(TypeKind::Slice(_))) => !is_spec && !name.starts_with("Suite"),
                 Some(Ok(TypeKind::Map(_) | TypeKind::Struct(_))) => true,
                 Some(Err(_)) => false,
@@ -170,7 +172,7 @@ impl<'a> JsonWriter<'a> {
             members[state..start].rotate_left(1);
         }
         members.retain(|(field, value)| match field.name.as_str() {
-            // No message, and an empty struct for the second field, which is the location.
+            // Omit an empty failure. In gob it starts with `[2, 0]`: no message, then an empty location.
             "Failure" => value.is_some_and(|failure| !failure.0.starts_with(&[2, 0])),
             name => self.has_newer_fields || !NEWER_FIELDS.contains(&name),
         });

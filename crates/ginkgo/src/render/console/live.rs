@@ -1,4 +1,4 @@
-//! The console of the `ginkgo` command, one spec at a time.
+//! Renders the `ginkgo` command's console output incrementally, one spec at a time.
 
 use std::borrow::Cow;
 
@@ -9,7 +9,7 @@ use crate::render::printer::Printer;
 use crate::render::{Dialect, Palette, RenderError, ReportSource, progress};
 use crate::report::{ProgressReport, SpecReport, SuiteHeader, duration};
 
-/// Collects what Ginkgo's default reporter prints for a parallel run.
+/// Buffers the output that Ginkgo's default reporter would print for a parallel run.
 #[derive(Debug)]
 pub struct Console {
     out: Printer<Vec<u8>>,
@@ -18,7 +18,7 @@ pub struct Console {
 }
 
 impl Console {
-    /// Begins with the banner of a suite, without colours.
+    /// Creates a console without colours, and prints the suite's banner.
     ///
     /// # Errors
     /// If it cannot be printed.
@@ -59,7 +59,8 @@ impl Console {
         print_spec(&mut self.out, &spec, self.dialect)
     }
 
-    /// Adds the progress report of a spec that still runs. One that was dropped for its size shows nothing.
+    /// Adds the progress report of a running spec. Prints nothing if `json` cannot be parsed, as when an oversized
+    /// report was dropped.
     #[doc(hidden)]
     pub fn add_progress_report(&mut self, json: &[u8]) -> Result<(), RenderError> {
         #[derive(serde::Deserialize)]
@@ -91,7 +92,7 @@ impl Console {
         Ok(self.out.write_inline(0, "\n")?)
     }
 
-    /// Takes what was added. All of it goes through `escape`, except for Ginkgo's own commands to GitHub.
+    /// Drains the buffered output. All of it goes through `escape`, except for Ginkgo's own GitHub workflow commands.
     pub fn take(&mut self, escape: impl Fn(&str) -> Cow<'_, str>) -> String {
         let (bytes, commands) = self.out.take_output();
         let (mut text, mut copied) = (String::new(), 0);
