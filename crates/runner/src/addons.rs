@@ -1,4 +1,4 @@
-//! What a run does only if the user asks for it. `run/steps.rs` calls each add-on at its step.
+//! Optional features of a run. `run/steps.rs` calls each add-on that the user has enabled.
 
 pub mod coverage;
 pub mod plugins;

@@ -1,4 +1,4 @@
-//! What earlier releases offered, in terms of what has replaced it.
+//! Public functions of earlier releases, kept as wrappers around their replacements.
 
 mod methods;
 
@@ -12,8 +12,8 @@ use crate::run::inspect_environment;
 use crate::setup::suites::releases::target_releases;
 use crate::support::notice::Notices;
 
-/// Looks at this host and at the clusters with `processes: auto`, and says what follows from that. Where a cluster
-/// cannot be asked, it is taken to have `fallback_capacity`.
+/// Returns the concurrency settings for each cluster with `processes: auto`, from its capacity and this host's.
+/// `fallback_capacity` is used for a cluster that cannot be queried.
 pub async fn look_at_auto(
     run: &RunSpec,
     fallback_capacity: Option<Capacity>,
@@ -22,7 +22,7 @@ pub async fn look_at_auto(
     inspect_environment(run, fallback_capacity, notices).await.loads
 }
 
-/// The release of each target's suite, if it is on this host and knows one.
+/// The Kubernetes release of each target's suite, if the suite is on this host and reports one.
 pub async fn of_suites(run: &RunSpec, _: &Notices) -> Vec<Option<String>> {
     target_releases(run).await
 }

@@ -7,32 +7,31 @@
 #![doc = include_str!("../examples/run_suite.rs")]
 //! ```
 //!
-//! 1. **Call [`run_as_guard`] first in `main`.** Each suite process has a guard that kills it when the run is gone.
-//!    Guards are copies of your program.
+//! 1. **Call [`run_as_guard`] first in `main`.** Each suite process has a guard process that kills it if the run's
+//!    process exits. Guards are copies of your binary.
 //! 2. **Describe the run** with [`Run`]: from a [run file](Run::from_file), from [a suite and some
 //!    clusters](Run::from_selection), from a [complete specification](Run::from_spec), as the [rest of a
 //!    stopped run](Run::resume), or as the [failures of an earlier one](Run::failures_of). By default it runs in this
 //!    process, on a Tokio runtime with several threads. [`Run::at`] gives it to a coordinator service instead.
-//! 3. **[Start](Run::start) it**, and take the [`Event`]s of its [`Handle`], which is also a stream.
-//!    [`Handle::status`] sums them up.
+//! 3. **[Start](Run::start) it**, and receive the [`Event`]s from its [`Handle`], which is also a stream.
+//!    [`Handle::status`] summarizes them.
 //! 4. **Stop or cancel it** with its [`Control`], for example on a signal.
 //! 5. **[Finish](Handle::finish) it.** The [`Outcome`] has the [`Conclusion`], the summary, and the directory with `e2e.log`
 //!    and `junit_01.xml`. The crate `multibeam-reader` reads the result of each test from there.
 //!
 //! Failed specs are a verdict, not an error. An [`Error`] means that the run could not start or could not be finished.
-//! Its [`ErrorKind`] says whose fault that is, and its hints say what to do. Warnings and the progress of slow work
-//! come as a [`Notice`] to the function in [`Run::notices`].
+//! Its [`ErrorKind`] classifies the cause, and its hints say what to do. Warnings and progress messages are passed as a
+//! [`Notice`] to the callback set with [`Run::notices`].
 //!
-//! Worker pods run the `multibeam` program, so a run [in the cluster](Run::in_cluster) needs its path in
-//! `pods.program`.
+//! Worker pods run the `multibeam` binary, so a run [in the cluster](Run::in_cluster) needs its path in `pods.program`.
 //!
 //! # The parts of this crate
 //!
-//! The run itself is in two folders of `src`: `run`, where `steps.rs` has its steps from top to bottom, and
-//! [`services`], which starts its coordinator, ledger, and workers, or connects to them. The other folders are not the
-//! run, and also serve commands that run nothing:
+//! Two directories of `src` implement a run: `run`, where `steps.rs` lists the steps in order, and [`services`], which
+//! starts or connects to the coordinator, the workers, and the ledger (the database of results). The other directories
+//! are also used by commands that run no suite:
 //!
-//! | folder | module | for |
+//! | directory | module | purpose |
 //! |---|---|---|
 //! | `setup`: before a run | [`run_file`] | reading and checking a run file |
 //! | | [`suites`] | fetching the suite of a release, and listing its specs and images |
@@ -41,7 +40,7 @@
 //! | | [`plugins`] | plugins in Sonobuoy's format, for [`Run::plugins`] |
 //! | | [`coverage`], [`snapshot`] | the API coverage of a run, and snapshots of its clusters |
 //! | `results`: after a run | [`runs`] | finding a run, and fetching or exporting its results |
-//! | | [`page`], [`history`] | the page of a run, and how long specs took in earlier runs |
+//! | | [`page`], [`history`] | the HTML report, and spec durations from earlier runs |
 //! | `support` | [`error`], [`notice`], [`files`] | messages for the user, bounded reads, and atomic writes |
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]

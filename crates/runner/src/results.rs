@@ -1,4 +1,4 @@
-//! What runs leave behind: their files, their pages, and the durations of their specs.
+//! The results of runs: their files, HTML reports, and spec durations.
 
 pub mod certification;
 pub mod history;

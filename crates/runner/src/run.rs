@@ -1,4 +1,4 @@
-//! Running a suite. `steps.rs` has the steps of a run from top to bottom.
+//! Runs a suite. Start with `steps.rs`, which lists the steps of a run in order.
 
 mod adapt;
 mod auto;

@@ -1,4 +1,5 @@
-//! The parts of a run in this process, and connections to those that are services.
+//! Starts a run's coordinator, ledger (database of results), and workers in this process, or connects to them if they
+//! run as separate services.
 
 pub(crate) mod claim;
 pub mod connect;

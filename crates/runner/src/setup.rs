@@ -1,4 +1,4 @@
-//! What is needed before a run: its description, its suite, and clusters that are ready.
+//! Preparation for a run: reading the run file, fetching suites, and checking clusters.
 
 pub mod doctor;
 pub mod run_file;

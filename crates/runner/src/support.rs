@@ -1,4 +1,4 @@
-//! Errors, notices, and other small tools that all parts of this crate and the front ends share.
+//! Errors, notices, and small utilities that this crate shares with its callers.
 
 pub mod blocking;
 pub mod clock;

@@ -1,6 +1,6 @@
 //! Whole runs of a small, real Ginkgo suite through the library, in this process.
 //!
-//! A run starts copies of its program as the guards of suite processes, so these tests have a `main` of their own.
+//! A run starts copies of its binary as the guards of suite processes, so these tests have their own `main`.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Audit events for API coverage: collecting those of a run.
+//! Collects the audit events of a run to measure its Kubernetes API coverage.
 
 pub mod collect;
 pub mod description;

@@ -1,5 +1,5 @@
-//! Plugins in Sonobuoy's format. They run on each target after the suite has ended, so never beside its serial specs,
-//! and the scheduler and the ledger know nothing of them. Their state is in the run's directory.
+//! Runs plugins in Sonobuoy's format. Plugins run after the suite has finished, so they never overlap serial specs and
+//! need no scheduling. Their state is stored in files in the run's directory.
 
 mod execute;
 mod options;

@@ -1,5 +1,5 @@
-//! `--report-dir` and `--report-prefix`, as Kubernetes' suite has them: a fixed place for the JUnit file, and for
-//! everything else that the suite's processes write.
+//! Implements `--report-dir` and `--report-prefix` like Kubernetes' suite: a fixed directory for the JUnit file and all
+//! other files that the suite processes write.
 
 use std::fs;
 use std::io;
@@ -21,10 +21,11 @@ use crate::setup::suites::query::suite_accepts_flag;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::files::{copy_file, resolve_regular_file, write_error, write_file_with};
 
-/// The suite's flag. Each process gets a directory of its own in place of its value.
+/// The name of the suite's own flag for its report directory. Each suite process gets a separate directory as the
+/// value.
 const REPORT_DIR_FLAG: &str = "report-dir";
 
-/// Where reports are copied at the end of a run. With several targets, each has a folder there.
+/// Where reports are copied at the end of a run. With several targets, each gets a subdirectory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReportDir {
     /// The directory.
@@ -34,14 +35,14 @@ pub struct ReportDir {
 }
 
 impl ReportDir {
-    /// The report directory that the arguments of a suite name.
+    /// Parses the report directory and prefix from a suite's arguments.
     #[must_use]
     pub fn in_arguments(args: &[String]) -> Option<Self> {
         let path = value_of(args, REPORT_DIR_FLAG).filter(|path| !path.is_empty())?.into();
         Some(Self { path, prefix: value_of(args, "report-prefix").unwrap_or_default() })
     }
 
-    /// What the flags of Multibeam and the suite's arguments ask for together.
+    /// Combines Multibeam's flags with the same flags in the suite's arguments. Fails if the directories differ.
     pub(crate) fn combine(
         from_flags: Option<Self>,
         args: &[String],
@@ -57,7 +58,7 @@ impl ReportDir {
         Ok(Some(from_flags))
     }
 
-    /// Makes the directory, so that a mistake shows before the run.
+    /// Creates the directory early, so that a bad path or prefix is reported before the run.
     pub(crate) fn create(&self) -> Result<(), Error> {
         if self.prefix.contains('/') {
             let prefix = &self.prefix;
@@ -91,8 +92,8 @@ impl ReportDir {
         }
     }
 
-    /// Removes the reports that a run is going to write, so that those of an earlier run are not taken for its own.
-    /// Without `spec`, the targets are not known.
+    /// Deletes the reports that a run will write, so that stale ones are not mistaken for its results. Without `spec`,
+    /// the targets are unknown, and only the top-level JUnit file is deleted.
     pub(crate) fn clear(&self, spec: Option<&RunSpec>) -> Result<(), Error> {
         let junit = junit_name(&self.prefix);
         let mut paths = Vec::from_iter(spec.is_none().then(|| self.path.join(&junit)));
@@ -104,7 +105,7 @@ impl ReportDir {
                 paths.extend([COMPLETE_JSON, COMPLETE_JUNIT].map(|name| directory.join(name)));
             }
         }
-        // A link stays, and a file that is mounted into a container can only be emptied.
+        // Symlinks are kept, and a file that is mounted into a container can only be truncated.
         let files = paths
             .iter()
             .filter_map(|path| resolve_regular_file(path))

@@ -1,5 +1,5 @@
-//! Runs that are divided among jobs which cannot reach each other: running one shard, and merging the results of all.
-//! The crate `multibeam-shards` makes the decisions.
+//! Sharding across CI jobs that cannot reach each other: runs one shard, and merges the results of all shards. The
+//! logic for dividing and merging is in the crate `multibeam-shards`.
 
 mod command;
 mod compat;

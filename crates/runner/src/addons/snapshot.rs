@@ -1,4 +1,4 @@
-//! Saves the objects, logs, and node journals of clusters: at the end of a run, or without one.
+//! Saves snapshots of clusters (objects, logs, and node journals), at the end of a run or on demand.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -23,7 +23,7 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{MAX_TEXT, read, write_error, write_json};
 use crate::support::notice::Notices;
 
-/// The folder of snapshots in a run, with a directory for each cluster. No target can have this name.
+/// A run's snapshot directory, with a subdirectory for each cluster. No target can have this name.
 #[doc(hidden)]
 pub const SNAPSHOTS_DIR: &str = "_snapshot";
 
@@ -33,30 +33,30 @@ const PLAN_FILE: &str = "snapshot.json";
 /// The format version of [`PLAN_FILE`].
 const FORMAT: u32 = 1;
 
-/// How many of the things that a snapshot lacks are named in notes.
+/// How many of the items missing from a snapshot are listed to the user.
 const MAX_GAPS_SHOWN: usize = 5;
 
-/// What a snapshot may do to get the journals of nodes whose kubelets do not offer them.
+/// How to get the journals of nodes whose kubelets do not serve them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Journals {
-    /// Nothing: they are left out.
+    /// Omit these journals.
     #[default]
     KubeletOnly,
-    /// It may start a privileged pod with this image, or else with the suite's busybox.
+    /// Start a privileged pod with this image, or else with the suite's busybox.
     Pod(Option<String>),
 }
 
-/// The snapshots that a run is to take.
+/// The snapshots to take at the end of a run.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct SnapshotPlan {
     format: u32,
     clusters: Vec<ClusterSpec>,
     journals: Journals,
-    /// The suite's list of registries, which says where its busybox is.
+    /// The suite's registry list, which determines the busybox image.
     repo_list: Option<String>,
-    /// The encrypted secrets of suites and plugins. They may be anywhere in a cluster, and must be hidden.
+    /// The encrypted secrets of suites and plugins. They may appear anywhere in a cluster, and must be redacted.
     #[serde(default)]
     secrets: Vec<String>,
 }
@@ -84,7 +84,7 @@ impl SnapshotPlan {
     /// Plans the snapshots of a new run.
     ///
     /// # Errors
-    /// When this host cannot reach its clusters.
+    /// When none of the run's clusters has a kubeconfig on this host.
     pub(crate) fn new(
         run: &RunSpec,
         plugins: Option<&PluginPlan>,
@@ -108,13 +108,13 @@ impl SnapshotPlan {
         Ok(Self { format: FORMAT, clusters, journals, repo_list, secrets })
     }
 
-    /// Saves the plan, for whichever program sees the end of the run.
+    /// Saves the plan, because another process may finish the run.
     pub(crate) fn save(&self, run: &RunDirectory) -> Result<(), Error> {
         write_json(&run.hidden().join(PLAN_FILE), self)
     }
 }
 
-/// Takes the snapshots of a run that has ended, if it is to have some. What goes wrong does not change its result.
+/// Takes the planned snapshots of a finished run. Failures are warnings, and do not change the run's result.
 pub(crate) async fn take_planned_snapshots(
     run: &RunDirectory,
     summary: &RunJson,
@@ -141,7 +141,7 @@ pub(crate) async fn take_planned_snapshots(
     };
     let since = Timestamp::from_second(summary.started.to_unix().0).unwrap_or_default();
     let directory = run.path().join(SNAPSHOTS_DIR);
-    // An earlier end of a resumed run has left them.
+    // A resumed run may already have snapshots from the last time it finished.
     let _ = fs::remove_dir_all(&directory);
     let stop = stop.shared();
     let snapshots = clusters.iter().map(|spec| async {
@@ -156,8 +156,8 @@ pub(crate) async fn take_planned_snapshots(
     }
 }
 
-/// Takes the snapshot of one cluster into a directory, or those of several into directories below it. The journals
-/// are those of the last hour. Gives whether `stop` has let it finish.
+/// Takes a snapshot of one cluster into `directory`. With `use_subdirs`, each cluster gets its own subdirectory.
+/// Journals cover the last hour. Returns `false` if `stop` resolved first.
 ///
 /// # Errors
 /// When the directory is not empty, or cannot be written.

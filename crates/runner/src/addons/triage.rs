@@ -1,4 +1,4 @@
-//! After a failure: is it a flake, and was it known? The answers go into `triage.json`, and change no result.
+//! Classifies failures as flaky, consistent, or known. The findings go into `triage.json`, and change no test result.
 
 pub(crate) mod examine;
 pub(crate) mod repeat;
@@ -12,8 +12,8 @@ pub use stored::read_triage;
 
 pub use crate::run::compat::{Budget, TriageOptions};
 
-/// How many failed specs are run again, unless the user says otherwise.
+/// The default limit on how many failed specs `--confirm-failures` retries.
 pub const DEFAULT_CONFIRM_SPECS: u32 = 10;
 
-/// How long running failed specs again may take, unless the user says otherwise.
+/// The default time limit for retrying failed specs.
 pub const DEFAULT_CONFIRM_TIME: Duration = Duration::from_secs(15 * 60);

@@ -1,5 +1,5 @@
-//! Decides whether the results of a target can be certified. The summary of a run, `run.json`, the HTML report, `bundle`,
-//! and `verify` all show the answer of [`verify_certifiability`].
+//! Decides whether the results of a target qualify for Kubernetes conformance certification. The run summary,
+//! `run.json`, the HTML report, and the `bundle` and `verify` commands all show the result of [`verify_certifiability`].
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -24,7 +24,7 @@ use multibeam_shards::Shard;
 use crate::setup::suites::required::required_test_lists;
 use crate::support::clock::today;
 
-/// The answers in words.
+/// The headlines for the three possible answers.
 const CERTIFIABLE_HEADLINE: &str = "the results can be used for certification";
 const NOT_CERTIFIABLE_HEADLINE: &str = "the results cannot be used for certification";
 const UNKNOWN_HEADLINE: &str = "cannot tell whether the results can be used for certification";
@@ -36,16 +36,16 @@ pub enum CertificationObstacle {
     Shard(Shard),
     /// The run had `--repeat`.
     Repeated,
-    /// The target had `--skip-idle-waits`.
+    /// The target had `--skip-idle-waits`, which shortens fixed waits in some specs.
     IdleWaits,
     /// The run repeats the failures of the run with this id.
     Rerun(String),
-    /// The mode with this name leaves out tests.
+    /// The mode with this name omits required tests.
     Mode(String),
 }
 
 impl CertificationObstacle {
-    /// The first obstacle of a target.
+    /// Finds the first setting that rules out certification of a target.
     #[must_use]
     pub fn find(run: &RunJson, target: &TargetJson) -> Option<Self> {
         let mode = run.mode.as_ref().filter(|mode| mode.cannot_certify.is_some());
@@ -69,7 +69,8 @@ impl fmt::Display for CertificationObstacle {
     }
 }
 
-/// Whether the files of a target can be certified: yes, no, or cannot tell, with the outcome of each rule.
+/// Checks whether a target's log and JUnit file (`evidence`) can be certified. `lists` has the required tests of each
+/// release.
 #[must_use]
 pub fn verify_certifiability(
     run: &RunJson,
@@ -83,7 +84,7 @@ pub fn verify_certifiability(
         request.version = suite_release(target);
     }
     let mut verification = verify_with(evidence, &request, lists);
-    // The files mostly show a bad end too, and each cause is reported once.
+    // A target that did not pass usually fails the file checks too, and the failure must not be reported twice.
     let obstacle = match (CertificationObstacle::find(run, target), target.verdict) {
         (Some(obstacle), _) => Some(obstacle.to_string()),
         _ if !run.asks_for_certificate() && has_mixed_builds(evidence) => {
@@ -113,8 +114,8 @@ pub fn suite_release(target: &TargetJson) -> Option<Release> {
     Release::parse(target.suite.as_ref()?.version.as_deref()?)
 }
 
-/// Whether a number of a target's specs is more than half of its required tests. Fewer make a smoke test. `None` if
-/// its release is unknown.
+/// Whether the number that `count_specs` returns exceeds half of the required tests. This distinguishes a conformance
+/// run from a smoke test. `None` if the target's release is unknown.
 #[must_use]
 pub fn covers_most_required_tests(
     target: &TargetJson,
@@ -126,7 +127,7 @@ pub fn covers_most_required_tests(
     Some(count_specs(specs) as usize * 2 > list.len().min(specs.total as usize))
 }
 
-/// Reads the files in the directory of a target.
+/// Reads the log, the JUnit file, and any list of required tests from a target's directory.
 ///
 /// # Errors
 /// When its log or its JUnit file cannot be read.
@@ -137,17 +138,17 @@ pub fn read_evidence(directory: &Path) -> Result<Evidence, InputError> {
     input::collect(&Vec::from_iter(files))?.pop().ok_or_else(not_found)
 }
 
-/// The request of a command that has no flags for it.
+/// The verification request for commands that have no verification flags.
 pub(crate) fn default_verification_request() -> Request {
     Request { today: Some(today()), ..Request::default() }
 }
 
-/// The answer for one target of a run.
+/// Whether one target of a run can be certified.
 #[derive(Clone, Debug)]
 pub struct CertificationAnswer {
     /// The name of the target.
     pub target: String,
-    /// `None` if its files cannot be read.
+    /// `None` if the target's files cannot be read.
     verification: Option<VerificationReport>,
 }
 
@@ -170,7 +171,7 @@ impl CertificationAnswer {
         }
     }
 
-    /// The number of required tests that passed, followed by the reasons for any answer but yes.
+    /// The number of required tests that passed and, unless the target is certifiable, the reasons why not.
     #[must_use]
     pub fn details(&self) -> Vec<String> {
         match &self.verification {
@@ -183,7 +184,7 @@ impl CertificationAnswer {
     }
 }
 
-/// Whether a run asks for certification, or has a target that may have earned it.
+/// Whether a run requests certification, or has a target that may qualify for it.
 pub(crate) fn is_certification_candidate(run: &RunJson, lists: &Lists) -> bool {
     let may_qualify = |target: &TargetJson| {
         let passed = |specs: &SpecsJson| specs.states.get(&SpecState::Passed).copied().unwrap_or(0);
@@ -194,8 +195,8 @@ pub(crate) fn is_certification_candidate(run: &RunJson, lists: &Lists) -> bool {
     run.asks_for_certificate() || run.targets.iter().any(may_qualify)
 }
 
-/// The answers for the targets that have ended, if the run asks for certification or has earned it. `precomputed` has those
-/// that are known already, by the index of their target.
+/// The answers for the finished targets, if the run requests certification or qualifies for it. `precomputed` has the
+/// existing results of [`verify_certifiability`], by target index.
 pub(crate) fn certification_answers(
     run: &RunJson,
     directory: &Path,
@@ -223,7 +224,7 @@ pub(crate) fn certification_answers(
     }
 }
 
-/// The answers for the run in a directory. Its plugins have no part in them.
+/// The answers for the run in a directory. Plugin results do not affect them.
 pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationAnswer> {
     let results = RunResults::of(directory);
     results
@@ -231,7 +232,8 @@ pub(crate) fn read_certification_answers(directory: &Path) -> Vec<CertificationA
         .unwrap_or_default()
 }
 
-/// Puts the answers into the summary of a run, in place of earlier ones: a better list may be known by now.
+/// Records the answers in a run's summary. Earlier ones are replaced, because a better list of required tests may be
+/// available now.
 pub(crate) fn record_answers(run: &mut RunJson, directory: &Path) {
     let answers = certification_answers(run, directory, Vec::new());
     run.require_certification_request(!answers.iter().any(CertificationAnswer::is_certifiable));
@@ -241,7 +243,7 @@ pub(crate) fn record_answers(run: &mut RunJson, directory: &Path) {
     run.notes.retain(|note| !note.ends_with(REQUIRED_TESTS_UNKNOWN_NOTE));
     for answer in answers {
         let line = |text: &str| format!("{}: {text}", answer.target);
-        // The verdict or a setting of the target may be there already.
+        // The target may already be listed because of its verdict or a setting.
         if !answer.is_certifiable()
             && !run.not_certifiable.iter().any(|reason| reason.starts_with(&line("")))
         {

@@ -1,4 +1,4 @@
-//! Durations of earlier runs. They are stored next to the results, or by a coordinator service.
+//! Timing history: spec durations from earlier runs, stored next to the results or by a coordinator service.
 
 mod import;
 mod local;
@@ -24,16 +24,16 @@ use crate::support::notice::Notices;
 /// Where durations are stored.
 #[derive(Debug)]
 pub enum HistoryStore {
-    /// In a file next to the results.
+    /// A local file next to the results.
     Here(LocalHistory),
-    /// By a coordinator service.
+    /// A remote coordinator service.
     There(Box<CoordinatorClient<Endpoints>>),
 }
 
 // === impl HistoryStore ===
 
 impl HistoryStore {
-    /// The durations that belong to a location. `results` is its results directory.
+    /// Opens the store of the coordinator that `location` names, or else the file in the `results` directory.
     ///
     /// # Errors
     /// When the coordinator cannot be reached.
@@ -45,10 +45,10 @@ impl HistoryStore {
         Ok(Self::There(Box::new(RunClient::over(channel, String::new()).coordinator)))
     }
 
-    /// Reads the durations. Of a damaged file, the good lines are used.
+    /// Reads the durations. Invalid lines in a file are skipped.
     ///
     /// # Errors
-    /// When the coordinator refuses.
+    /// When the request to the coordinator fails.
     pub async fn load(&mut self, notices: &Notices) -> Result<History, Error> {
         let client = match self {
             Self::Here(local) => return Ok(local.load(notices)),

@@ -1,4 +1,4 @@
-//! Runs and their results: finding who serves a run, fetching, and exporting. The crate `reader` reads the files.
+//! Locates runs, and fetches and exports their results. The crate `multibeam-reader` parses the result files.
 
 #[doc(hidden)]
 pub mod access;

@@ -1,4 +1,4 @@
-//! Adapting a run to its options, and to where its workers are.
+//! Adapts a run's specification to its options, and to workers in pods or on other hosts.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -13,7 +13,7 @@ use super::options::{Options, StoredProbeMode};
 use crate::services::inputs;
 use crate::support::error::Error;
 
-/// Writes the options that the coordinator and the workers act on into a run.
+/// Copies the options that affect the coordinator and the workers into the specification.
 pub(super) fn apply_options(options: &Options, spec: &mut RunSpec) {
     spec.seed = options.seed.or(spec.seed);
     for suite in spec.targets.iter_mut().map(|target| &mut target.suite) {
@@ -38,7 +38,7 @@ pub(super) fn apply_options(options: &Options, spec: &mut RunSpec) {
     }
 }
 
-/// Takes out of a run what is only on this host, if its suites run in pods.
+/// If the suites run in pods, removes or rewrites the paths that exist only on this host.
 pub(super) fn adapt_to_pods(spec: &mut RunSpec) -> Result<(), Error> {
     let default_suite = PodSpec::default().suite;
     let Some(pods) = &mut spec.pods else { return Ok(()) };
@@ -53,7 +53,8 @@ pub(super) fn adapt_to_pods(spec: &mut RunSpec) -> Result<(), Error> {
                 .hint("only a run file can name a suite at another path of the image: set `pods.image` and `pods.suite`"));
         }
         if let Some(path) = &mut suite.images.docker_config {
-            // A run that repeats the failures of another has both paths already.
+            // A rerun already has the host path in `pods.docker_config`, which must not be overwritten with the path in
+            // the pod.
             pods.docker_config.get_or_insert(std::mem::replace(path, docker_config()));
         }
         take(&mut suite.args, &["kubectl-path"]);
@@ -63,8 +64,8 @@ pub(super) fn adapt_to_pods(spec: &mut RunSpec) -> Result<(), Error> {
     Ok(())
 }
 
-/// If a suite is also on this host, the run expects exactly this one, so that workers with another one are
-/// refused.
+/// Pins the digest of each suite binary that is also on this host, so that workers with a different binary are
+/// rejected.
 pub(super) fn pin_suite_digests(spec: &mut RunSpec) {
     let mut digests = BTreeMap::new();
     for target in spec.targets.iter_mut().filter(|target| target.suite_digest.is_none()) {

@@ -1,4 +1,4 @@
-//! Tells the user how many specs a cluster with `processes: auto` runs at once at first, and why.
+//! Estimates the initial concurrency of clusters with `processes: auto`, and explains it to the user.
 
 use std::time::Duration;
 
@@ -16,11 +16,11 @@ use crate::support::notice::Notices;
 
 const _: () = assert!(AUTO == multibeam_runfile::AUTO_PROCESSES);
 
-/// How long a cluster may take to say what it has free.
+/// The time limit for reading a cluster's available capacity.
 const CAPACITY_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Looks at this host and at the clusters with `processes: auto`, and says what follows from that. Where a cluster
-/// cannot be asked, it is taken to have `fallback_capacity`. The workers of a run measure all this again.
+/// Inspects this host and the clusters with `processes: auto`, and reports their initial concurrency.
+/// `fallback_capacity` is used for a cluster that cannot be queried. A run's workers repeat these measurements.
 #[doc(hidden)]
 pub async fn inspect_environment(
     run: &RunSpec,
@@ -64,12 +64,12 @@ pub async fn inspect_environment(
     environment
 }
 
-/// What a cluster has free, and where its nodes are.
+/// A cluster's available capacity, and the machine that its nodes share, as in a kind cluster.
 #[derive(Default)]
 struct CapacityEstimate {
     available: Option<Capacity>,
     host: Option<HostId>,
-    /// Its first limit, and that of the other clusters in its line.
+    /// The initial concurrency limit, summed over the clusters that share the host.
     limit: u32,
 }
 
@@ -86,7 +86,7 @@ async fn inspect_cluster(cluster: &ClusterSpec) -> Option<CapacityEstimate> {
     })
 }
 
-/// The line for a cluster, or for those of one host.
+/// The message for one cluster, or for all clusters on one host.
 fn initial_limit_message(
     clusters: &[&str],
     estimate: &CapacityEstimate,

@@ -1,4 +1,5 @@
-//! Before a certified run: what already rules out certification. To find that out from the results would take hours.
+//! Warns at the start of a conformance run if its results cannot be certified, so that the user does not find out hours
+//! later.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,10 +18,10 @@ use crate::support::notice::Notices;
 /// How many missing tests are named.
 const MAX_NAMED_TESTS: usize = 5;
 
-/// How the warnings begin.
+/// The prefix of the warnings.
 const NOT_CERTIFIABLE: &str = "these results cannot be used for certification";
 
-/// Sends a warning for each obstacle. Each suite comes with the indices of its targets.
+/// Warns about each reason that rules out certification. `suites` has each suite's target indexes and spec list.
 pub(super) fn warn_if_not_certifiable(
     run: &RunSpec,
     suites: &[(Vec<usize>, Catalog)],
@@ -33,7 +34,8 @@ pub(super) fn warn_if_not_certifiable(
     }
 }
 
-/// Why the results of a suite will not do. A suite that does not know its release is not Kubernetes'.
+/// The reasons why a suite's results could not be certified. `lists` has the required tests of each release. A suite
+/// that reports no Kubernetes release is not checked.
 pub(super) fn certification_gaps(suite: &Catalog, lists: &Lists) -> Vec<String> {
     let version = suite.suite_version.as_deref().unwrap_or_default();
     let Some(minor) = Minor::parse(version) else { return Vec::new() };
@@ -77,7 +79,7 @@ pub(super) fn certification_gaps(suite: &Catalog, lists: &Lists) -> Vec<String> 
     }
     let unselected =
         required.iter().filter(|text| is_selected_by_text.get(*text) == Some(&false)).count();
-    // Whoever selects only a few tests knows that.
+    // A user who selects only a few tests does so on purpose, and needs no warning.
     if unselected > 0 && unselected * 2 < required.len() {
         gaps.push(format!(
             "{NOT_CERTIFIABLE}: {unselected} {total_phrase} are not selected (hint: `focus: ['\\[Conformance\\]']` selects all)"

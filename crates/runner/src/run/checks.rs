@@ -1,4 +1,4 @@
-//! What is checked before a run: whether its clusters are ready, and whether its suites can be used.
+//! Preflight checks: whether a run's clusters are ready, and whether its suites can be used.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -23,8 +23,8 @@ use crate::setup::suites::releases::{suite_release_for_cluster, target_releases}
 use crate::support::error::Error;
 use crate::support::notice::{Notice, Notices};
 
-/// Checks a run that is to run in this process, and fills in its seed and the digests of its suites. For a shard,
-/// it returns the specs whose names change.
+/// Checks a run that will execute in this process, and fills in its seed and its suite digests. For a shard, returns
+/// the specs whose names change between starts of the suite.
 pub(super) async fn preflight_local_run(
     spec: &mut RunSpec,
     origin: Origin<'_>,
@@ -45,7 +45,7 @@ pub(super) async fn preflight_local_run(
     };
     if spec.pods.is_some() {
         cluster_checks.await;
-        // This host needs no suite. The coordinator compares those of the pods.
+        // This host needs no suite binary. The coordinator checks that the pods' binaries match.
         return Ok(ChangingNames::default());
     }
     let ((), suites) = tokio::join!(cluster_checks, discover_catalogs(spec, seed, origin, notices));
@@ -79,14 +79,14 @@ fn adjust_arguments(spec: &mut RunSpec, acts_as_ginkgo: bool) {
         if acts_as_ginkgo {
             run_as_ginkgo(suite);
         } else {
-            // A run that repeats failures of `multibeam ginkgo` must not overwrite its reports.
+            // A rerun of the failures of `multibeam ginkgo` must not overwrite the original reports.
             take(&mut suite.args, &REPORT_FLAGS);
         }
     }
 }
 
-/// Says what may cost the certificate of a certified run. The run starts in any case: its workers wait for a cluster
-/// that may still be starting.
+/// For a certified run, reports cluster problems that may prevent certification. The run starts regardless, because its
+/// workers wait for a cluster that may still be starting.
 async fn diagnose_clusters(spec: &RunSpec, notices: &Notices) {
     if !spec.certified || spec.clusters.iter().all(|cluster| cluster.kubeconfig.is_none()) {
         return;
@@ -107,7 +107,7 @@ async fn diagnose_clusters(spec: &RunSpec, notices: &Notices) {
     notices.send(Notice::Clusters(problems.collect()));
 }
 
-/// Names the programs that specs would miss on this host. Each suite comes with the indices of its targets.
+/// Warns about executables that specs need and this host lacks. `suites` has each suite's target indexes and spec list.
 fn warn_of_missing_executables(
     spec: &RunSpec,
     suites: &[(Vec<usize>, Catalog)],
@@ -123,7 +123,7 @@ fn warn_of_missing_executables(
     missing.collect::<BTreeSet<_>>().into_iter().for_each(|text| notices.warn(text));
 }
 
-/// The state of a cluster. One that does not answer is reported by its worker, which waits for it.
+/// Diagnoses a cluster. Returns `None` for an unreachable cluster, which its worker reports and waits for.
 async fn diagnose_cluster(
     cluster: &ClusterSpec,
     requirements: RunRequirements,

@@ -1,4 +1,4 @@
-//! The ways in which earlier releases took options, and stored them.
+//! Supports the option APIs and the stored option formats of earlier releases.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -20,10 +20,10 @@ use crate::support::files::{MAX_TEXT, read};
 /// The version of `report-dir.json`.
 const FORMAT: u32 = 1;
 
-/// What a run is to find out about its failures.
+/// Options for investigating a run's failures.
 #[derive(Clone, Debug, Default)]
 pub struct TriageOptions {
-    /// Run each failed spec again alone, within this budget.
+    /// Retry each failed spec in isolation, within this budget.
     pub confirm: Option<Budget>,
     /// Run all specs this many times.
     pub repeat: Option<u32>,
@@ -31,12 +31,12 @@ pub struct TriageOptions {
     pub notes: Option<PathBuf>,
 }
 
-/// What running failed specs again may cost.
+/// Limits for retrying failed specs.
 #[derive(Clone, Copy, Debug)]
 pub struct Budget {
-    /// How many specs run again.
+    /// The maximum number of specs to retry.
     pub specs: u32,
-    /// After how long the specs that still run are interrupted.
+    /// The time after which running retries are interrupted.
     pub time: Duration,
 }
 
@@ -52,7 +52,7 @@ impl Run {
     }
 }
 
-/// What is known of the options of a run without an `options.json`.
+/// Reconstructs the options of a run that has no `options.json`, as far as possible.
 pub(super) fn reconstruct_request(directory: &RunDirectory) -> RunRequest {
     #[derive(Deserialize)]
     struct ReportDirFile {
@@ -70,9 +70,10 @@ pub(super) fn reconstruct_request(directory: &RunDirectory) -> RunRequest {
     request
 }
 
-/// Whether a run is to be a dry one. If so, removes the switch, and sends the results to the cache.
+/// Returns whether the suite's arguments request a dry run. If so, removes that flag, and redirects the results to the
+/// cache directory.
 pub(super) fn take_dry_run_flag(run: &mut Run) -> bool {
-    // In any other run the switch stays, and is refused.
+    // Only a local, detached run can be a dry run. Otherwise the flag stays, and is rejected later.
     let supports_dry_run =
         run.is_detached && run.location.endpoint.is_none() && run.options.pods.is_none();
     let (RunSource::FileOrFlags(None, selection), true) = (&mut run.source, supports_dry_run)
@@ -86,7 +87,7 @@ pub(super) fn take_dry_run_flag(run: &mut Run) -> bool {
     is_dry
 }
 
-/// Whether a selection still has the switch for a dry run, which is then refused.
+/// Whether the suite's arguments still contain the dry-run flag after [`take_dry_run_flag`]. Such a run is rejected.
 pub(super) fn asks_for_dry_run(selection: &Selection) -> bool {
     take_switch(&mut selection.args.clone(), &DRY_RUN_FLAGS) == Some(true)
 }

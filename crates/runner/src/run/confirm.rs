@@ -1,5 +1,5 @@
-//! `--confirm-failures`: after a run, its failed specs run again, each alone on the cluster where it failed, and
-//! once on each other cluster of its target.
+//! `--confirm-failures`: after a run, each failed spec is retried in isolation on the cluster where it failed, and once
+//! on each other cluster of its target.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -23,23 +23,24 @@ use crate::addons::triage::{DEFAULT_CONFIRM_SPECS, DEFAULT_CONFIRM_TIME};
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// How often a failed spec runs again.
+/// How often a spec is retried on the cluster where it failed.
 const RETRIES_PER_SPEC: usize = 3;
 
-/// A failed spec.
+/// A failed spec and the results of its retries.
 struct FailedSpec {
     id: SpecId,
-    /// Its target, which selects only the spec and its Ordered container. `None` if no filter finds the spec.
+    /// The settings for a retry, which select only this spec and its Ordered container. `None` if no filter can select
+    /// the spec.
     target: Option<TargetSpec>,
     tally: PassFailTally,
-    /// How many of its failed tries have failed only outside of the spec.
+    /// How many retries failed only outside the spec, in a suite node or the suite process.
     non_spec_failures: usize,
     /// The name of the cluster where it failed.
     cluster: String,
     other_clusters: Vec<CrossClusterRetry>,
 }
 
-/// The try of a failed spec on another cluster.
+/// The retry of a failed spec on another cluster.
 struct CrossClusterRetry {
     cluster: String,
     target: TargetSpec,
@@ -47,15 +48,16 @@ struct CrossClusterRetry {
     has_passed: Option<bool>,
 }
 
-/// The failed specs of a run, and which of them run again. The same results give the same plan.
+/// The failed specs of a run, and which of them are retried. The same results always give the same plan.
 pub(super) struct RetryPlan {
-    /// Those that run again come first.
+    /// The specs that are retried come first.
     failed_specs: Vec<FailedSpec>,
+    /// One round of retries: a target for each retried spec.
     round: Vec<TargetSpec>,
     pub(super) timeout: Duration,
 }
 
-/// Whether a run has ended so that its failed specs can run again.
+/// Whether a run has failed specs, and ended in a way that allows retrying them.
 pub(super) fn has_retryable_failures(summary: &RunJson) -> bool {
     let has_failures = |target: &TargetJson| target.suite.is_some() && !target.failures.is_empty();
     summary.cancelled_by.is_none()
@@ -63,7 +65,7 @@ pub(super) fn has_retryable_failures(summary: &RunJson) -> bool {
         && summary.targets.iter().any(has_failures)
 }
 
-/// Runs the failed specs of a run again, and gives the findings.
+/// Retries the failed specs of a run, and returns the findings.
 pub(super) async fn retry_failed_specs(
     mut follow_up: FollowUpRun<'_>,
     options: &Options,
@@ -81,7 +83,7 @@ pub(super) async fn retry_failed_specs(
 }
 
 impl RetryPlan {
-    /// Specs that are `known_failures` come last, so new ones get the budget.
+    /// Plans the retries. Only a limited number of specs is retried, so new failures take priority over known ones.
     pub(super) async fn new(
         follow_up: &mut FollowUpRun<'_>,
         options: &Options,
@@ -117,7 +119,7 @@ impl RetryPlan {
         self.round.is_empty()
     }
 
-    /// A target for each try: the first one of each spec, then the second one, and so on. Those on other clusters
+    /// A target for each retry: the first retry of each spec, then the second, and so on. Retries on other clusters
     /// come last.
     pub(super) fn targets(&self) -> Vec<TargetSpec> {
         let mut targets = [&self.round[..]; RETRIES_PER_SPEC].concat();
@@ -139,7 +141,7 @@ impl RetryPlan {
         ));
     }
 
-    /// Says how the try at a position of [`Self::targets`] has ended.
+    /// Reports the verdict of the retry at `index` in [`Self::targets`].
     pub(super) fn report_result(&self, index: usize, verdict: Verdict, notices: &Notices) {
         let other = index
             .checked_sub(self.round.len() * RETRIES_PER_SPEC)
@@ -152,7 +154,7 @@ impl RetryPlan {
         notices.info(format_args!("try {number} of {RETRIES_PER_SPEC} {verdict}: {spec}"));
     }
 
-    /// The findings from the results of the tries.
+    /// Counts the results of the retries, and returns the findings.
     pub(super) fn evaluate_results(
         mut self,
         follow_up: &FollowUpRun<'_>,
@@ -167,7 +169,7 @@ impl RetryPlan {
         self.tallies(unfinished_reason)
     }
 
-    /// The findings from the tries that were counted.
+    /// The findings from the retries counted so far.
     pub(super) fn tallies(
         mut self,
         unfinished_reason: Option<UnfinishedReason>,
@@ -242,7 +244,8 @@ async fn collect_failed_specs(follow_up: &FollowUpRun<'_>) -> Result<Vec<FailedS
     Ok(entries)
 }
 
-/// The tries on the clusters of a target that are not those of `retry_target`. One that was of no use in the run gets none.
+/// Plans a retry on each cluster of `target` that `retry_target` does not use. Clusters that were unusable in the first
+/// run get none.
 fn plan_cross_cluster_retries(
     follow_up: &FollowUpRun<'_>,
     result: &TargetJson,
@@ -265,7 +268,7 @@ fn plan_cross_cluster_retries(
     retries.filter(is_usable).collect()
 }
 
-/// Whether a try was ended by a stop or a cancel. What that has interrupted says nothing.
+/// Whether a stop or a cancel interrupted a retry, which makes its result meaningless.
 fn was_interrupted(results: &RunResults, target_report: &TargetSpecReport<'_>) -> bool {
     let mut reports =
         target_report.suite_nodes.iter().chain(target_report.specs.iter().map(|spec| &spec.report));
@@ -273,7 +276,7 @@ fn was_interrupted(results: &RunResults, target_report: &TargetSpecReport<'_>) -
         && reports.any(|report| SpecDisposition::from_summary(report) == SpecDisposition::CutShort)
 }
 
-/// Counts the tries, which are the targets of `results` in the order of [`RetryPlan::targets`].
+/// Counts the retries, which are the targets of `results` in the order of [`RetryPlan::targets`].
 fn count_retries(
     follow_up: &FollowUpRun<'_>,
     results: &RunResults,
@@ -310,7 +313,7 @@ fn count_retries(
                     message
                 }
                 (result, None) => {
-                    // Without a verdict, nobody knows how its process would have ended.
+                    // Without a verdict the pass does not count, because the process might still have failed.
                     failed.tally.passed += usize::from(
                         result == Some(RoundResult::Passed) && target.verdict.is_some(),
                     );
@@ -344,7 +347,7 @@ impl FailedSpec {
         }
     }
 
-    /// The finding for a spec that has failed all its tries on its own cluster.
+    /// The finding for a spec that failed every retry on its original cluster.
     fn consistent_failure_finding(&self, retries: usize) -> String {
         let clusters_where = |has_passed| {
             let others =

@@ -1,4 +1,4 @@
-//! The options that do not go together, wherever they come from.
+//! Rejects incompatible run options, whether they come from flags, a run file, or the API.
 
 use multibeam_probe::Mode as ProbeMode;
 use multibeam_runfile::bounds::{MAX_CONFIRM_SPECS, MAX_TARGETS};
@@ -8,7 +8,7 @@ use super::options::{Options, StoredProbeMode};
 use crate::services::limits::ServiceLimitation;
 use crate::support::error::Error;
 
-/// What kind of run the options are for.
+/// The properties of a run that determine which options it accepts.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct RunProperties {
     pub(super) is_certified: bool,
@@ -16,20 +16,20 @@ pub(super) struct RunProperties {
     pub(super) is_detached: bool,
     pub(super) is_dry: bool,
     pub(super) is_rerun: bool,
-    /// Whether its specs are selected already, and not by a run file or by flags.
+    /// Whether the specs to run are already fixed, so that `--mode` cannot select them.
     pub(super) has_fixed_specs: bool,
     pub(super) has_plugins: bool,
     pub(super) has_only_plugins: bool,
     pub(super) target_count: usize,
 }
 
-/// Why a certified run is refused with notes, and what to do.
+/// The error for a run that requests certification and also lists known failures with `--notes`.
 pub(crate) fn certified_run_with_notes_error() -> Error {
     Error::input("a certified run takes no --notes: each of its specs has to pass")
         .hint(r"leave out --notes, or use --focus '\[Conformance\]' instead of the mode or key that asks for certification")
 }
 
-/// Refuses, by its name, the first option that could not take effect.
+/// Fails with an error that names the first option that could not take effect.
 pub(super) fn reject_conflicting_options(
     options: &Options,
     run: RunProperties,

@@ -1,4 +1,5 @@
-//! Records what the targets of a new run run on, and why they leave specs out, for the history of tests.
+//! Records each target's context for the test history. The context consists of cluster versions and components, and the
+//! reasons for skipped specs.
 
 use futures::future::join_all;
 use multibeam_kubernetes::components;
@@ -16,7 +17,7 @@ use crate::support::error::Error;
 pub(super) struct TargetContexts(Vec<(String, TargetContext)>);
 
 impl TargetContexts {
-    /// Asks the clusters that have a kubeconfig on this host.
+    /// Collects facts from the clusters that have a kubeconfig on this host.
     pub(super) async fn read(spec: &RunSpec, file: Option<&LoadedRunFile>) -> Self {
         let clusters = join_all(spec.clusters.iter().map(read_facts)).await;
         let defaults = PodSpec::default();

@@ -1,11 +1,11 @@
-//! Stopping, cancelling, and leaving a run.
+//! Lets a caller stop, cancel, or stop following a run.
 
 use tokio::sync::watch;
 
 use crate::services::served::{RunClient, user_name};
 use crate::support::error::{Error, ErrorKind};
 
-/// Asks a run to end, from any task. The run obeys while its [`Handle`](super::Handle) is polled.
+/// Asks a run to end, from any task. Requests take effect while the run's [`Handle`](super::Handle) is polled.
 #[derive(Clone, Debug, Default)]
 pub struct Control(watch::Sender<Requests>);
 
@@ -17,28 +17,31 @@ struct Requests {
     /// Who has cancelled the run.
     cancelled_by: Option<String>,
     abort_teardown: bool,
+    /// Whether the caller wants to stop following the run.
     leave: bool,
-    /// The run, once its coordinator has it.
+    /// The connection to the coordinator, once it has accepted the run.
     client: Option<RunClient>,
 }
 
 impl Control {
-    /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, the suite is
-    /// torn down, and a resume runs them again. A run on a coordinator service cannot be stopped, and is left.
+    /// Stops a run in this process, so that it can be resumed. Running specs are interrupted, the suite is torn down,
+    /// and a resume runs them again. A run on a coordinator service cannot be stopped, so this acts like
+    /// [`Self::leave`].
     pub fn stop(&self) {
         self.0.send_modify(|requests| {
             requests.is_stop_repeated |= std::mem::replace(&mut requests.stop, true)
         });
     }
 
-    /// Kills what is still cleaning up after a stop. The results are written, and the run can be resumed.
+    /// Kills the suite processes that are still cleaning up after a stop. The results are written, and the run can be
+    /// resumed.
     #[doc(hidden)]
     pub fn abort_teardown(&self) {
         self.0.send_modify(|requests| requests.abort_teardown = true);
     }
 
-    /// Cancels the run for good, as soon as it has started. With `force`, running specs are killed. This returns when
-    /// the ledger has the cancel; the run then comes to its end.
+    /// Cancels the run permanently, as soon as it has started. With `force`, running specs are killed. Returns when the
+    /// cancel has been recorded; the run finishes afterwards.
     ///
     /// # Errors
     /// When the coordinator refuses, or does not answer.
@@ -65,8 +68,8 @@ impl Control {
         }
     }
 
-    /// Stops following the run. One on a coordinator service goes on. One in this process has its specs killed, and
-    /// can be resumed. Its handle finishes with [`ErrorKind::Interrupted`].
+    /// Stops following the run. A run on a coordinator service continues. A run in this process has its specs killed,
+    /// and can be resumed. The handle finishes with [`ErrorKind::Interrupted`].
     pub fn leave(&self) {
         self.0.send_modify(|requests| requests.leave = true);
     }
@@ -95,13 +98,14 @@ impl Control {
         self.wait_until(|requests| requests.stop).await;
     }
 
-    /// Waits until the run is left, or with `includes_stop` also stopped. Gives the error that it ends with.
+    /// Waits for a call of [`Self::leave`] or, if `includes_stop` is set, of [`Self::stop`]. Returns the error to
+    /// finish with.
     pub(crate) async fn leave_requested(&self, includes_stop: bool) -> Error {
         self.wait_until(|requests| requests.leave || (includes_stop && requests.stop)).await;
         Error::new(ErrorKind::Interrupted, "interrupted before the run has ended")
     }
 
-    /// Does a step before the start of a run, unless the run is stopped or left meanwhile.
+    /// Runs a startup step, unless [`Self::stop`] or [`Self::leave`] is called first.
     pub(super) async fn unless_stopped<T>(
         &self,
         step: impl Future<Output = Result<T, Error>>,
@@ -123,7 +127,7 @@ impl Control {
         .await;
     }
 
-    /// Waits until the user wants the run to end even at the cost of its files.
+    /// Waits until the user wants to exit even if the result files stay unwritten.
     pub(crate) async fn forced_exit_requested(&self) {
         self.wait_until(|requests| {
             requests.is_stop_repeated || requests.abort_teardown || requests.leave
@@ -137,7 +141,7 @@ impl Control {
     }
 
     async fn wait_until(&self, condition: impl FnMut(&Requests) -> bool) {
-        // The sender is here, so this cannot fail.
+        // `self` holds the sender, so this cannot fail.
         let _ = self.0.subscribe().wait_for(condition).await;
     }
 }

@@ -12,15 +12,15 @@ use crate::setup::suites::selection::Selection;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// A run that has not started, with all that its user asks for. Nothing is read before [`Run::start`] or
-/// [`Run::resolve`], which refuse an option that cannot take effect.
+/// A builder for a run. Nothing is read before [`Run::start`] or [`Run::resolve`], which reject any option that cannot
+/// take effect.
 #[derive(Debug)]
 #[must_use = "a run does nothing until it is started"]
 pub struct Run {
     pub(super) source: RunSource,
-    /// The only target of the run file that runs.
+    /// If set, only this target of the run file runs.
     pub(super) target: Option<String>,
-    /// The clusters that replace those of that target.
+    /// Replacements for the clusters of `target`.
     pub(super) clusters: ClusterSelection,
     pub(super) location: Location,
     pub(super) options: Options,
@@ -32,18 +32,19 @@ pub struct Run {
 /// Settings for workers that run as pods. They take precedence over `pods` in a run file.
 #[derive(Clone, Debug, Default)]
 pub struct InCluster {
-    /// An existing namespace for the pods. Without one, the run makes its own.
+    /// An existing namespace for the pods. Without one, the run creates its own.
     pub namespace: Option<String>,
     /// The image with the suite. Without one, it is the conformance image of the cluster's release.
     pub image: Option<String>,
 }
 
+/// Where a run's suites, specs, and clusters come from.
 #[derive(Debug)]
 pub(super) enum RunSource {
-    /// A run file, or without one the selection.
+    /// A run file or, without one, the suite, specs, and clusters that flags select.
     FileOrFlags(Option<PathBuf>, Box<Selection>),
     Spec(Box<RunSpec>),
-    /// Specs that run again after their run. Unlike a new run, they are never a shard.
+    /// Specs that are retried after their run. Unlike a new run, they are never sharded.
     Retries(Box<RunSpec>),
     FailuresOf {
         run: String,
@@ -54,7 +55,7 @@ pub(super) enum RunSource {
     Resume {
         run: Option<String>,
         force: bool,
-        /// The flags of the first command that the user has repeated.
+        /// The flags given with `--resume`, which must match the original command.
         repeated_flags: GivenFlags,
     },
 }
@@ -75,7 +76,8 @@ impl Run {
         Self::new(RunSource::Spec(Box::new(spec)))
     }
 
-    /// A new run of the specs that failed in an earlier one. With `name_filter`, just of those with this text in their names.
+    /// A new run of the specs that failed in an earlier one. `name_filter` limits it to specs with this text in their
+    /// names.
     pub fn failures_of(run: impl Into<String>, name_filter: Option<String>) -> Self {
         Self::from_failures(run.into(), name_filter, None, Selection::default())
     }
@@ -94,13 +96,13 @@ impl Run {
         Self::new(RunSource::Retries(Box::new(spec)))
     }
 
-    /// The rest of a run that has not ended; without an id, of the newest one. A cancelled run needs `force`.
+    /// Resumes an unfinished run; without an id, the newest one. A cancelled run needs `force`.
     pub fn resume(run: Option<String>, force: bool) -> Self {
         Self::new(RunSource::Resume { run, force, repeated_flags: GivenFlags::default() })
     }
 
-    /// Like [`Self::resume`], with the options of this run. What it says about specs, clusters, and plugins has to be
-    /// what the resumed run was started with.
+    /// Like [`Self::resume`], but keeps this builder's options. Any specs, clusters, and plugins set on the builder
+    /// must match the original run.
     #[doc(hidden)]
     pub fn into_resume(self, run: Option<String>, force: bool) -> Self {
         let repeated_flags = GivenFlags::from_run(&self);
@@ -122,8 +124,8 @@ impl Run {
         }
     }
 
-    /// Runs only this target of the run file. If `clusters` names any, they replace those of the target, which needs a
-    /// name for that.
+    /// Runs only this target of the run file. Non-empty `clusters` replace the target's clusters, and require `target`
+    /// to be set.
     #[doc(hidden)]
     pub fn only_target(self, target: Option<String>, clusters: ClusterSelection) -> Self {
         Self { target, clusters, ..self }
@@ -143,13 +145,14 @@ impl Run {
         Self { plugins, ..self }
     }
 
-    /// Says whether it will be left to another program with [`ResolvedRun::detach`](super::Resolved::detach). What
-    /// needs a program that waits for its end is refused then.
+    /// Declares that the run will be handed to another process with
+    /// [`ResolvedRun::detach`](super::ResolvedRun::detach). Options that need this process to wait for the run are then
+    /// rejected.
     pub fn detached(self, is_detached: bool) -> Self {
         Self { is_detached, ..self }
     }
 
-    /// Sends warnings and the progress of slow work here.
+    /// Sets the receiver of warnings and progress messages.
     pub fn notices(self, notices: Notices) -> Self {
         Self { notices, ..self }
     }

@@ -1,8 +1,8 @@
-//! A dry run as Sonobuoy and Hydrophone have it: the usual files, with each selected spec as passed. No spec runs, but
-//! plugins do, and the snapshot is taken.
+//! Dry runs like those of Sonobuoy and Hydrophone: the usual result files are written, with each selected spec marked
+//! as passed. No spec runs, but plugins do, and any requested cluster snapshot is taken.
 //!
-//! `run --detach -- --ginkgo.dry-run` asks for one. Its files are in the cache, and never in a results directory, so that
-//! nothing takes it for the newest run or learns durations from it. Its JUnit file says `DryRun`, which `verify` refuses.
+//! `run --detach -- --ginkgo.dry-run` requests a dry run. Its files go into the cache directory, so that it is never
+//! mistaken for the newest run or used as timing history. Its JUnit file says `DryRun`, which `verify` rejects.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -30,19 +30,19 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{write_creating_dirs, write_file_with};
 use crate::support::notice::Notices;
 
-/// Ginkgo's names for the switch.
+/// Both spellings of Ginkgo's dry-run flag.
 pub const DRY_RUN_FLAGS: [&str; 2] = ["ginkgo.dry-run", "ginkgo.dryRun"];
 
-/// What the summary of a dry run says about it.
+/// The note in the summary of a dry run.
 const NO_SPEC_RAN: &str = "it is a dry run: no spec has run";
 
-/// The directory that has the directories of dry runs.
+/// The results directory for dry runs.
 #[must_use]
 pub fn dry_runs_dir(notices: &Notices) -> PathBuf {
     cache::directory(notices).join("dry-runs")
 }
 
-/// Writes the files of the targets and the summary. The run has ended then, unless it has plugins.
+/// Writes the files of the targets and the summary. This ends the run, unless it has plugins.
 pub(super) async fn write_dry_run_results(
     spec: &RunSpec,
     owner: &Owner,
@@ -82,7 +82,7 @@ async fn write_target(
     directory: &RunDirectory,
 ) -> Result<TargetJson, Error> {
     let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
-    // No process of a run would correct a list from the usual cache.
+    // Bypass the spec list cache, because no suite process runs later that would correct a stale list.
     let empty_cache = tempfile::tempdir_in(directory.hidden()).or_fail(ErrorKind::Environment)?;
     let started = now_as_go_time();
     let discovery =

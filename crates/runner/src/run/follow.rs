@@ -1,4 +1,4 @@
-//! Following a run: passing its events on to the front end, also across a takeover by another coordinator.
+//! Relays a run's events from its coordinator to the caller, and reconnects if another coordinator takes over.
 
 use std::time::Duration;
 
@@ -17,10 +17,10 @@ use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::notice::Notices;
 
-/// How long to look for a coordinator after the last one is gone.
+/// How long to wait for another coordinator to take over.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Follows a run that another program runs. The handle gives its last status, and may be dropped at any time.
+/// Follows a run in another process. The handle returns the final status, and may be dropped at any time.
 pub fn watch(client: RunClient) -> Handle<RunStatus> {
     Handle::new(Control::default(), |caller| async move {
         let result = follow_run(&client, None, &caller).await;
@@ -29,8 +29,8 @@ pub fn watch(client: RunClient) -> Handle<RunStatus> {
     })
 }
 
-/// Follows a run until it ends, is stopped, or is left, and gives its last status. `embedded` has the parts of a run in
-/// this process.
+/// Follows a run until it ends, is stopped, or the caller stops following, and returns its last status. `embedded` is
+/// set if the run's coordinator and workers are in this process.
 pub(super) async fn follow_run(
     client: &RunClient,
     embedded: Option<&EmbeddedServices>,
@@ -40,10 +40,10 @@ pub(super) async fn follow_run(
     let stopped = async {
         let Some(embedded) = embedded else { return std::future::pending().await };
         control.stop_requested().await;
-        // If the wait is given up, so are the next steps, which say why.
+        // The user may abandon this wait if the disk stalls. The next steps then fail too, and report the reason.
         let _ = embedded.await_disk_work(stop_workers(embedded, caller)).await;
         if control.is_cancelled() {
-            // The run comes to its own end.
+            // A cancelled run ends by itself.
             std::future::pending().await
         }
     };
@@ -76,7 +76,7 @@ async fn stop_workers(embedded: &EmbeddedServices, caller: &CallerChannel) {
     };
     let abort_teardown = async {
         caller.control.teardown_abort_requested().await;
-        // A worker in a pod may not have heard of the stop yet.
+        // Repeat the request, because a worker in a pod may not have received the stop yet.
         loop {
             embedded.abort_teardown().await;
             tokio::time::sleep(Duration::from_secs(1)).await;
@@ -90,7 +90,7 @@ async fn stop_workers(embedded: &EmbeddedServices, caller: &CallerChannel) {
     }
 }
 
-/// Passes updates on until the run has ended.
+/// Forwards updates until the run has ended.
 async fn relay_updates(
     client: &RunClient,
     is_other_process: bool,
@@ -98,7 +98,7 @@ async fn relay_updates(
     status: &mut RunStatus,
     caller: &CallerChannel,
 ) -> Result<(), Error> {
-    // When a program ends, its coordinator may drop the run before its server cuts the connection.
+    // When the run's process exits, its coordinator may drop the run before its server closes the connection.
     let has_exited = |error: &Status| {
         error.code() == Code::Unavailable || is_other_process && error.code() == Code::Aborted
     };
@@ -118,7 +118,7 @@ async fn relay_updates(
                     Err(error) => return send_final_status(client, error, status, caller).await,
                 };
             }
-            // The program of a run in another process was asked to end.
+            // The other process, which runs the suite, was asked to stop.
             Err(error) if !client.is_service() && has_exited(&error) => {
                 caller.send(Event::Stopped).await;
                 let run = &client.run;
@@ -130,7 +130,8 @@ async fn relay_updates(
     }
 }
 
-/// Passes on the end of a run that cannot be watched, because another coordinator has ended it.
+/// Sends the final status of a run that cannot be watched because it ended under another coordinator. Otherwise returns
+/// `error`.
 async fn send_final_status(
     client: &RunClient,
     error: Status,
@@ -161,7 +162,8 @@ async fn open_after_takeover(client: &RunClient) -> Result<Streaming<WatchRespon
     let mut last_error = None;
     let deadline = tokio::time::Instant::now() + TAKEOVER_TIMEOUT;
     while tokio::time::Instant::now() < deadline {
-        // Watch the run in any case: its error says more. The front end knows already that it has to wait.
+        // Ignore this error, because `open_watch` gives a better one. No notices are sent, because the caller already
+        // got `Reconnecting`.
         let _ = connect::find_active_coordinator(&client.endpoints, 1, &Notices::default()).await;
         match open_watch(client).await {
             Err(status) if status.recovery() == Recovery::Retry => last_error = Some(status),

@@ -1,6 +1,7 @@
-//! Runs specs once more after their run has ended: as a run of its own in the hidden directory, with the same targets.
+//! Runs specs again after their run has ended, in a separate follow-up run with the same targets. The follow-up's
+//! results go into the first run's hidden directory.
 //!
-//! Only the logs and the evidence of its failures are kept, under names that no tool takes for results.
+//! Only the logs and captured cluster state of failures are kept, under names that no tool mistakes for results.
 
 use std::fs;
 use std::path::PathBuf;
@@ -35,12 +36,14 @@ use crate::support::files::{private_temp_dir, write_error};
 use crate::support::location::Location;
 use crate::support::notice::{Notice, Notices};
 
-/// The name of a log that is kept. `verify` would take an `e2e.log` for the results of a target.
+/// The name under which a failure's log is kept. `multibeam verify` would mistake an `e2e.log` for the results of a
+/// target.
 const FAILURE_LOG_NAME: &str = "spec.log";
 
-/// A run whose specs run again. Dropping this removes what is not kept, and puts the suite's own files back.
+/// Runs specs of a finished run again. Dropping it deletes the scratch results, and restores the files that the suite
+/// wrote in the first run.
 pub(super) struct FollowUpRun<'a> {
-    /// The run as it was submitted, without rounds.
+    /// The first run as it was submitted, with `--repeat` rounds joined into their targets.
     pub(super) spec: RunSpec,
     pub(super) first_run: &'a RunResults,
     pub(super) control: &'a Control,
@@ -52,7 +55,7 @@ pub(super) struct FollowUpRun<'a> {
     service: Option<&'a RunClient>,
 }
 
-/// Why specs that ran again did not come to their end.
+/// Why a follow-up run has not finished.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum UnfinishedReason {
     #[error("interrupted")]
@@ -73,7 +76,8 @@ impl<'a> FollowUpRun<'a> {
         Self::with_service(None, spec, first_run, control, notices)
     }
 
-    /// With a service, [`Self::run`] is not for use: the specs have to run there.
+    /// Like [`Self::new`], for a first run that may be on a coordinator `service`. In that case, submit the specs to
+    /// the service instead of calling [`Self::run`].
     pub(super) fn with_service(
         service: Option<&'a RunClient>,
         mut spec: RunSpec,
@@ -107,8 +111,8 @@ impl<'a> FollowUpRun<'a> {
         matching.ok_or_else(|| Error::environment(format!("the run has no target {name}")))
     }
 
-    /// The specs that the suite of a target has now; `None` if it is in pods. On services, those
-    /// that it had in the first run.
+    /// Lists the current specs of a target's suite; `None` if the suite runs in pods. On a coordinator service, returns
+    /// the first run's list.
     pub(super) async fn catalog(&self, target: &TargetSpec) -> Result<Option<Catalog>, Error> {
         if let Some(client) = self.service {
             let summary = &self.first_run.summary;
@@ -130,7 +134,7 @@ impl<'a> FollowUpRun<'a> {
         Ok(suites.pop().map(|(_, catalog)| catalog))
     }
 
-    /// The run of these targets, which may be the same one several times.
+    /// The specification of a run of `targets`, which may contain duplicates.
     pub(super) fn spec_for(&self, targets: &[TargetSpec]) -> RunSpec {
         let targets = targets
             .iter()
@@ -140,7 +144,7 @@ impl<'a> FollowUpRun<'a> {
         RunSpec { targets, mode: Some(repeat_mode(1)), ..self.spec.clone() }
     }
 
-    /// Runs targets, which may be the same one several times. `on_target_end` gets the position and the verdict of each.
+    /// Runs `targets`, which may contain duplicates. `on_target_end` gets the index and the verdict of each.
     pub(super) async fn run(
         &self,
         targets: &[TargetSpec],
@@ -174,7 +178,7 @@ impl<'a> FollowUpRun<'a> {
             tokio::select! {
                 reason = &mut interruption, if unfinished_reason.is_none() => {
                     if !has_started {
-                        // Discovery would not notice a stop, and has nothing to clean up.
+                        // The run is still listing its specs. That step ignores a stop, and has nothing to clean up.
                         return (Err(Error::from_source(ErrorKind::Interrupted, reason)), Some(reason));
                     }
                     notices.info(format_args!("{reason}: the specs that run again are stopped"));
@@ -206,7 +210,7 @@ impl<'a> FollowUpRun<'a> {
         (results, unfinished_reason)
     }
 
-    /// Moves the log and the evidence of a target into the first run, and gives their directory there.
+    /// Moves the log and the evidence of a target into the first run, and returns their directory relative to it.
     pub(super) fn keep_artifacts(
         &self,
         results: &RunResults,
@@ -216,7 +220,7 @@ impl<'a> FollowUpRun<'a> {
         let relative_dir = format!("{CONFIRM_DIRECTORY}/{name}");
         let from = results.directory.join(&target.dir);
         let to = self.first_run.directory.join(&relative_dir);
-        // A run that was resumed may have earlier tries.
+        // A resumed run may have artifacts of earlier retries.
         let _ = fs::remove_dir_all(&to);
         fs::create_dir_all(&to).map_err(|error| write_error(&to, error))?;
         for (old, new) in [(LOG, FAILURE_LOG_NAME), (EVIDENCE_DIR, EVIDENCE_DIR)] {
@@ -236,7 +240,7 @@ impl Drop for FollowUpRun<'_> {
     }
 }
 
-/// Makes a suite with this description select exactly the specs with these texts.
+/// Sets a suite's focus to exactly the texts in `specs`. Ginkgo's focus also matches the suite's `description`.
 pub(super) fn focus_on_specs<'a>(
     suite: &mut SuiteSpec,
     description: &str,

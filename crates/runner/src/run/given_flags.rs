@@ -1,4 +1,5 @@
-//! The flags that have described a run. A resume may repeat them, because people add `--resume` to their last command.
+//! Compares the flags of a resume with those that started the run. Repeating them is allowed, because users add
+//! `--resume` to their last command.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -16,15 +17,16 @@ use crate::setup::suites::selection::Selection;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;
 
-/// What messages call the arguments after `--`.
+/// The name for the arguments after `--` in messages.
 const SUITE_ARGUMENTS_LABEL: &str = "the suite's arguments";
 
-/// The values of the flags that select specs, clusters, and plugins, by the name that messages give each flag. A flag
-/// without values cannot be compared.
+/// The values of the flags that select specs, clusters, and plugins, by flag name. An empty list means that the flag
+/// was given, but its value cannot be compared.
 #[derive(Clone, Default)]
 pub(super) struct GivenFlags(BTreeMap<&'static str, Vec<String>>);
 
-/// The SHA-256 of the values of each flag. It is encrypted if they contain a secret, which could otherwise be guessed.
+/// The SHA-256 of the values of each flag. If the values contain a secret, the digest is encrypted, so that the secret
+/// cannot be brute-forced.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(super) struct FlagDigests(BTreeMap<String, String>);
 
@@ -133,7 +135,7 @@ impl GivenFlags {
         let digests = comparable.map(|(flag, values)| {
             let is_secret = match *flag {
                 "--env" | SUITE_ARGUMENTS_LABEL => has_secret,
-                // These can also have secrets of plugins, or of targets that do not run.
+                // A run file can also contain secrets of plugins, or of targets that do not run.
                 "--file" => has_secret || values.iter().any(|line| mask_line(line) != *line),
                 "--plugin-env" => true,
                 _ => false,
@@ -144,7 +146,7 @@ impl GivenFlags {
         FlagDigests(digests.collect())
     }
 
-    /// The flags that are not known to have had the same values in the first command.
+    /// The flags whose values do not match the original command's digests, or cannot be compared.
     pub(super) fn differing_from(&self, original: &FlagDigests) -> Vec<String> {
         let original = |flag: &str| match original.0.get(flag)? {
             stored if stored.starts_with(ENCRYPTED) => decrypt_text(stored).ok(),
@@ -156,7 +158,7 @@ impl GivenFlags {
     }
 }
 
-/// The values may be secrets.
+/// Prints only the flag names, because the values may be secrets.
 impl std::fmt::Debug for GivenFlags {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.0.keys()).finish()
@@ -169,7 +171,7 @@ impl FlagDigests {
     }
 }
 
-/// Of two values for one name, the last counts.
+/// Formats sorted `name=value` pairs. If a name is repeated, its last value wins.
 fn sorted_pairs(pairs: &[(String, String)]) -> impl Iterator<Item = String> {
     BTreeMap::from_iter(pairs.iter().cloned()).into_iter().map(|(name, value)| pair(&name, &value))
 }

@@ -14,45 +14,45 @@ use tokio::sync::mpsc;
 use super::control::Control;
 use crate::support::error::Error;
 
-/// What has happened to a run.
+/// An event in the life of a run.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub enum Event {
-    /// Everything is checked, and the parts of a run in this process start. From now on it should be ended with
-    /// [`Control`], so that it leaves nothing behind.
+    /// The checks have passed, and the run's in-process services are starting. From now on, end the run through
+    /// [`Control`], so that it cleans up.
     Starting {
-        /// The command that continues it after a stop.
+        /// The command that resumes the run after a stop.
         resume: String,
     },
-    /// For a run in this process: the whole reports of each target's specs. They can be read until [`Self::Ended`] is
-    /// handled, and must be dropped then.
+    /// For a run in this process: a feed of full spec reports for each target. The feeds can be read until
+    /// [`Self::Ended`] is handled, and must be dropped then.
     Reports(Vec<Feed>),
-    /// The coordinator has the run, and its events follow.
+    /// The coordinator has accepted the run, and its events follow.
     Following,
     /// [`Handle::status`] was replaced, because events were missed.
     Snapshot(Box<RunStatus>),
     /// An event of the run itself, as `multibeam run --json` prints it. [`Handle::status`] includes it.
     Run(Box<event::Event>),
-    /// The coordinator service is gone, and the one that takes over is looked for.
+    /// The coordinator service is unavailable, and the client is waiting for another to take over.
     Reconnecting,
     /// The run has stopped, and can be resumed.
     Stopped,
     /// No event follows. The results are written next.
     Ended,
-    /// The run was asked to stop, and its suite is cleaning up. This comes again every second.
+    /// The run was asked to stop, and its suite is cleaning up. Sent every second.
     #[doc(hidden)]
     Stopping {
-        /// How long that has taken.
+        /// The time spent on cleanup so far.
         elapsed: Duration,
-        /// How long it may take.
+        /// The time limit for cleanup.
         limit: Duration,
     },
 }
 
 /// A run that is in progress, and a stream of its events.
 ///
-/// The run advances while this is polled, and only after the last event was handled. Always await
-/// [`Handle::finish`]: it closes the ledger and removes worker pods.
+/// The run advances only while the handle is polled, and pauses until each event is handled. Always await
+/// [`Handle::finish`]: it closes the run's database and removes worker pods.
 #[must_use = "a run does nothing unless its handle is polled"]
 pub struct Handle<T> {
     work: Work<T>,
@@ -66,7 +66,7 @@ enum Work<T> {
     Done(Box<Result<T, Error>>),
 }
 
-/// The run's side of a [`Handle`]: it sends events to the caller, and takes the caller's requests.
+/// The run's side of a [`Handle`]: it sends events to the caller, and receives the caller's requests.
 #[derive(Debug)]
 pub(super) struct CallerChannel {
     events: mpsc::Sender<Event>,
@@ -97,7 +97,7 @@ impl<T> Handle<T> {
         Self { work: Work::InProgress(work), events, control, status: RunStatus::default() }
     }
 
-    /// The next event; `None` when all is done. Nothing is lost if this is dropped before it is ready.
+    /// The next event; `None` when the run is over. This is cancel safe.
     pub async fn next_event(&mut self) -> Option<Event> {
         self.next().await
     }
@@ -108,16 +108,16 @@ impl<T> Handle<T> {
         &self.status
     }
 
-    /// Stops, cancels, or leaves the run.
+    /// Returns the [`Control`] for stopping or cancelling the run.
     #[must_use]
     pub fn control(&self) -> Control {
         self.control.clone()
     }
 
-    /// Waits for the end, and drops the events until then.
+    /// Waits for the run to finish, and discards its remaining events.
     ///
     /// # Errors
-    /// When the run cannot start or be followed, or its results cannot be written. Failed specs are no error.
+    /// When the run cannot start or be followed, or its results cannot be written. Failed specs are not an error.
     pub async fn finish(self) -> Result<T, Error> {
         drop(self.events);
         match self.work {
@@ -153,9 +153,9 @@ impl<T> fmt::Debug for Handle<T> {
 // === impl CallerChannel ===
 
 impl CallerChannel {
-    /// Sends an event, and waits until it is handled. So no notice overtakes it.
+    /// Sends an event, and waits until it is handled, so that later warnings and progress messages appear after it.
     pub(super) async fn send(&self, event: Event) {
-        // If nobody listens, the run goes on all the same.
+        // The run continues even if the receiver was dropped.
         if self.events.send(event).await.is_ok() {
             let _ = self.events.reserve().await;
         }

@@ -1,8 +1,9 @@
-//! Looks behind known failures and stops.
+//! Detects masked `TestMain` failures.
 //!
-//! A process with a failed or interrupted spec exits with 1, whatever its `TestMain` finds afterwards, such as a leak.
-//! So before notes or a resume let such a suite pass, the passed specs of those processes have to pass once more.
-//! Those of an Ordered container run in their order, without the rest of it.
+//! A suite process exits with 1 if a spec fails or is interrupted. That masks any other problem that Go's `TestMain`
+//! finds afterwards, such as a leak. The job could still pass, if the spec is a known failure or the run is resumed. So
+//! the specs that passed in the affected processes run again, and must pass with a clean exit. Within an Ordered
+//! container, they run in order, without the container's other specs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -30,7 +31,7 @@ use super::follow_up::{FollowUpRun, focus_on_specs};
 use crate::addons::triage::target_report::{Spec, TargetSpecReport};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// Whether a stop may hide a failure of one of these suites.
+/// Whether any of the run's suites has a `TestMain` that could fail.
 pub(super) async fn can_test_main_fail(spec: &RunSpec) -> bool {
     for target in &spec.targets {
         if may_fail_in_main(Path::new(&target.suite.binary)).await {
@@ -49,7 +50,8 @@ pub(super) async fn retain_fallible_targets(targets: &mut BTreeSet<String>, spec
     }
 }
 
-/// What failures and stops have hidden in some targets. An interrupt leaves the run [`ProblemKind::Unexamined`].
+/// Finds the `TestMain` failures that spec failures or stops have masked in the named targets. If the check is
+/// interrupted, it returns a [`ProblemKind::Unexamined`] problem, which keeps the job from passing.
 pub(super) async fn find_failures(
     follow_up: FollowUpRun<'_>,
     target_names: &BTreeSet<String>,
@@ -148,12 +150,12 @@ pub(super) async fn find_failures(
     Ok(problems)
 }
 
-/// The texts of the specs that have passed in a process with a failure, or in one that did not come to its end.
+/// The texts of the specs that passed in a process that had a failure or did not finish.
 #[derive(Default)]
 struct SpecsToRecheck<'a> {
-    /// By the label filter that keeps a failed spec with the same text out. Most need none.
+    /// Grouped by the label filter that excludes a failed spec with the same text. Most specs need no filter.
     by_filter: BTreeMap<Option<String>, BTreeSet<&'a str>>,
-    /// Those that have both the text and the labels of a failed spec.
+    /// Specs that no filter can select, because a failed spec has the same text and labels.
     inseparable: BTreeSet<&'a str>,
 }
 
@@ -166,7 +168,8 @@ impl<'a> SpecsToRecheck<'a> {
         let failed = failed_processes(record).map(|id| (Some(id.session.0), id.number.0.into()));
         let processes: BTreeSet<_> =
             specs().filter(|spec| spec.outcome.is_failure()).map(process).chain(failed).collect();
-        // A spec that was held back has a note, and may fail too.
+        // A held-back spec was skipped after a failure in its Ordered container. Exclude it like a failed spec: it is
+        // listed as a known failure, so it might fail if it ran.
         let excluded = specs()
             .filter(|spec| spec.outcome.is_failure() || spec.outcome == SpecDisposition::HeldBack);
         let excluded: BTreeSet<_> = excluded.map(|spec| &spec.id).collect();
@@ -194,7 +197,7 @@ impl<'a> SpecsToRecheck<'a> {
     }
 }
 
-/// The specs that have passed in a process with a failure, although the report of another attempt counts.
+/// The specs that passed in a process with a failure, but whose final report is from another attempt.
 fn superseded_passes(record: &RunRecord, id: TargetId) -> BTreeMap<ClusterId, BTreeSet<SpecIndex>> {
     let failed = BTreeSet::from_iter(failed_processes(record));
     let mut by_cluster: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
@@ -218,7 +221,7 @@ fn superseded_passes(record: &RunRecord, id: TargetId) -> BTreeMap<ClusterId, BT
     by_cluster
 }
 
-/// The processes with a failed spec, also where another report of that spec counts.
+/// The processes with a failed spec, even if that spec's final report is from another attempt.
 fn failed_processes(record: &RunRecord) -> impl Iterator<Item = ProcessId> {
     record.attempts().filter(|(_, attempt)| attempt.has_failed()).map(|(_, failed)| failed.process)
 }
@@ -235,24 +238,24 @@ fn labels(spec: &SpecId) -> BTreeSet<&str> {
     spec.labels().iter().map(String::as_str).collect()
 }
 
-/// A filter that selects, among `same_text`, only the specs with the labels of `spec`.
+/// A label filter that selects, among `same_text`, only the specs with exactly the labels of `spec`.
 fn label_filter<'a>(spec: &'a SpecId, same_text: impl Iterator<Item = &'a SpecId>) -> String {
     let spec_labels = labels(spec);
     let all_labels: BTreeSet<_> = same_text.flat_map(labels).collect();
-    // Only a regular expression tells upper case from lower case. A label has no slash.
+    // Only regular expressions match labels case-sensitively. Labels cannot contain a slash.
     let term = |label: &str| {
         format!("{}/^{}$/", if spec_labels.contains(label) { "" } else { "!" }, quote_meta(label))
     };
     all_labels.into_iter().map(term).collect::<Vec<_>>().join(" && ")
 }
 
-/// Starts a suite so that only its `TestMain` runs.
+/// Runs only the `TestMain` of a suite, and returns whether it succeeds.
 async fn passes_without_tests(
     follow_up: &FollowUpRun<'_>,
     target: &TargetSpec,
 ) -> Result<bool, Error> {
     let guard = GuardProgram::this_program().or_fail(ErrorKind::Environment)?;
-    // Its output may have secrets.
+    // The output may contain secrets, so it stays out of the results.
     let scratch = tempfile::tempdir().or_fail(ErrorKind::Environment)?;
     let binary = Path::new(&target.suite.binary);
     let mut args = target.suite.args.clone();
@@ -270,7 +273,7 @@ async fn passes_without_tests(
     .env("MULTIBEAM_TARGET", &target.name)
     .env("MULTIBEAM_CLUSTER", &cluster.name);
     launch.env.extend(target.suite.env.iter().map(|(name, value)| (name.into(), value.into())));
-    // As in a discovery, it gets no cluster.
+    // As when listing specs, the suite gets no cluster.
     let launch = launch.env("MULTIBEAM_DISCOVERY", "1");
     Ok(spawn(&guard, launch).await.or_fail(ErrorKind::Environment)?.wait().await.is_success())
 }

@@ -1,7 +1,7 @@
-//! The options of a run: what a user asks for beside its suites and clusters.
+//! The options of a run: all user settings other than its suites and clusters.
 //!
-//! The name of a field is its key in the run file and in `options.json`, and its flag. So reading, saving, and resuming
-//! need no code for a new option.
+//! A field's name is also its key in the run file and in `options.json`, and the name of its flag. So a new option
+//! needs no extra code for reading, saving, or resuming.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -21,7 +21,7 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 const CHANGEABLE_ON_RESUME: [&str; 6] =
     ["notes", "confirmFailures", "confirmSpecs", "confirmTimeout", "reportDir", "reportPrefix"];
 
-/// `None` and `false` mean that the user has said nothing.
+/// The options of a run. `None` and `false` mean unset.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct Options {
@@ -36,7 +36,7 @@ pub(crate) struct Options {
     pub(super) report_dir: Option<PathBuf>,
     pub(super) report_prefix: Option<String>,
     pub(super) snapshot: bool,
-    /// Empty for the suite's busybox.
+    /// The image of the pod that reads node journals; empty for the suite's busybox.
     pub(super) journal_pod: Option<String>,
     pub(crate) notes: Option<PathBuf>,
     pub(super) repeat: Option<u32>,
@@ -64,7 +64,7 @@ pub(super) struct PodOverrides {
     pub(super) image: Option<String>,
 }
 
-/// The options. Each takes precedence over its key in a run file, and is stored with the run.
+/// Option setters. Each option takes precedence over its key in a run file, and is stored with the run.
 impl Run {
     /// Runs the specs that a mode selects.
     pub fn mode(mut self, mode: Option<Mode>) -> Self {
@@ -72,26 +72,28 @@ impl Run {
         self
     }
 
-    /// Uses this random seed, in place of that of the run file or a new one.
+    /// Sets the random seed. The default is the run file's seed, or else a new one.
     pub fn seed(mut self, seed: Option<i64>) -> Self {
         self.options.seed = seed;
         self
     }
 
-    /// Ends the idle waits of Kubernetes' serial specs with placeholder pods. A certified run refuses this.
+    /// Some of Kubernetes' serial specs wait a minute for add-on pods that few clusters have. This option creates
+    /// placeholder pods, so that the wait ends early. A certified run rejects the option.
     pub fn skip_idle_waits(mut self, skips_idle_waits: bool) -> Self {
         self.options.skip_idle_waits = skips_idle_waits;
         self
     }
 
-    /// Says what to do about probes of the clusters. By default, a run of Kubernetes' suite warns of what they find.
+    /// Sets the mode of the probe, which starts a few pods to check each cluster's health. By default, a run of
+    /// Kubernetes' suite warns about the probe's findings.
     pub fn probe(mut self, probe: Option<ProbeMode>) -> Self {
         self.options.probe = probe.map(StoredProbeMode);
         self
     }
 
-    /// Treats Kubernetes' suite as `ginkgo` does: it gets no flags for nodes that are not ready or have taints, and its
-    /// `[Disruptive]` specs may run beside others.
+    /// Runs Kubernetes' suite as `ginkgo` would: no flags are added for unready or tainted nodes, and `[Disruptive]`
+    /// specs may run concurrently with others.
     pub fn keep_arguments(mut self) -> Self {
         self.options.keep_arguments = true;
         self
@@ -104,15 +106,15 @@ impl Run {
         self
     }
 
-    /// Runs only a part of the specs, and plans with the durations in a file. A run of earlier failures is never
-    /// divided.
+    /// Runs only one shard of the specs, and plans with the durations in a file. A rerun of earlier failures is never
+    /// sharded.
     pub fn shard(mut self, sharding: Sharding) -> Self {
         self.options.shard = sharding.shard;
         self.options.durations = sharding.durations;
         self
     }
 
-    /// Also copies the JUnit file, and all that the suite writes into its report directory, to this place.
+    /// Also copies the JUnit file, and all files that the suite writes into its report directory, to this directory.
     pub fn report_dir(mut self, report_dir: Option<ReportDir>) -> Self {
         self.options.set_report_dir(report_dir);
         self
@@ -128,38 +130,38 @@ impl Run {
         self
     }
 
-    /// Reads notes about known failures from a file. If only these fail, the [conclusion](crate::Outcome::conclusion)
-    /// is a pass. A certified run refuses this.
+    /// Reads a list of known failures from the file `notes`. If no other spec fails, the [job
+    /// passes](crate::Outcome::conclusion). A certified run rejects this option.
     pub fn notes(mut self, notes: Option<PathBuf>) -> Self {
         self.options.notes = notes;
         self
     }
 
-    /// Runs all specs so many times, and counts how often each fails. The run cannot be used for a certificate.
+    /// Runs all specs `rounds` times, and counts how often each fails. The run cannot be certified.
     pub fn repeat(mut self, rounds: Option<u32>) -> Self {
         self.options.repeat = rounds;
         self
     }
 
-    /// At the end, runs each failed spec three times alone. That changes no result.
+    /// After the run, retries each failed spec three times in isolation. This changes no result.
     pub fn confirm_failures(mut self, confirms: bool) -> Self {
         self.options.confirm_failures = confirms;
         self
     }
 
-    /// Says how many failed specs [`Self::confirm_failures`] runs again: at most 80, and by default 10.
+    /// Sets how many failed specs [`Self::confirm_failures`] retries: at most 80, and by default 10.
     pub fn confirm_specs(mut self, specs: Option<u32>) -> Self {
         self.options.confirm_specs = specs;
         self
     }
 
-    /// Says how long [`Self::confirm_failures`] may take; by default 15 minutes.
+    /// Sets the time limit for [`Self::confirm_failures`]; by default 15 minutes.
     pub fn confirm_timeout(mut self, timeout: Option<Duration>) -> Self {
         self.options.confirm_timeout = timeout.map(HumanDuration);
         self
     }
 
-    /// The options that are set, by their keys, as they are stored.
+    /// The options that are set, as the JSON object in which they are stored.
     ///
     /// # Errors
     /// When a path is not UTF-8.
@@ -170,7 +172,7 @@ impl Run {
 }
 
 impl Options {
-    /// Reads options by their keys. Other keys are ignored.
+    /// Reads options from key-value pairs. Unknown keys are ignored.
     pub(crate) fn from_entries(
         entries: impl IntoIterator<Item = (String, Value)>,
     ) -> serde_json::Result<Self> {
@@ -185,13 +187,13 @@ impl Options {
         Ok(keys)
     }
 
-    /// These options, and `defaults` where these say nothing.
+    /// Fills in unset options from `defaults`.
     pub(super) fn with_defaults(&self, defaults: &Self) -> Result<Self, Error> {
         Self::from_entries(defaults.entries()?.into_iter().chain(self.entries()?))
             .or_fail(ErrorKind::Input)
     }
 
-    /// Lets relative paths begin at a directory.
+    /// Resolves relative paths against `directory`.
     pub(crate) fn resolve_paths(mut self, directory: &Path) -> Self {
         for path in
             [&mut self.notes, &mut self.durations, &mut self.report_dir].into_iter().flatten()
@@ -201,14 +203,15 @@ impl Options {
         self
     }
 
-    /// The lines for a run file. The mode and the seed are written with the selection.
+    /// Formats the options as lines of a run file. The mode and the seed are omitted, because they are written together
+    /// with the spec filters.
     pub(crate) fn to_run_file_lines(&self) -> Result<String, Error> {
         let entries = Self { mode: None, seed: None, ..self.clone() }.entries()?;
-        // JSON is YAML.
+        // The values are printed as JSON, which is valid YAML.
         Ok(entries.iter().map(|(key, value)| format!("{key}: {value}\n")).collect())
     }
 
-    /// The flags of the options that would change a run which began with `original`, and cannot.
+    /// The flags of the options that differ from the `original` ones, and that a resume cannot change.
     pub(super) fn forbidden_changes(&self, original: &Self) -> Result<Vec<String>, Error> {
         let original = original.entries()?;
         let mut changed_options = self.entries()?;
@@ -235,6 +238,7 @@ impl Options {
         Sharding { shard: self.shard, durations: self.durations.clone() }
     }
 
+    /// How cluster snapshots get node journals; `None` if no snapshot is requested.
     pub(super) fn snapshot_journals(&self) -> Option<Journals> {
         let pod =
             |image: &String| Journals::Pod(Some(image.clone()).filter(|image| !image.is_empty()));

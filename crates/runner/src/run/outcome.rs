@@ -1,4 +1,4 @@
-//! What the caller gets back when a run has ended, or was left to another program.
+//! The values that the caller gets when a run has ended or was detached.
 
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
@@ -9,12 +9,12 @@ use crate::results::page::HtmlReport;
 use crate::results::runs::conclusion::conclude;
 use crate::support::error::Error;
 
-/// A run that is left to another program.
+/// A run that was handed to another process.
 #[derive(Debug)]
 pub enum DetachedRun {
     /// A coordinator service runs it under this id.
     Submitted(String),
-    /// The run is checked and saved in this directory. [`Run::resume`](super::Run::resume) begins or continues it.
+    /// The run is checked and saved in this directory. [`Run::resume`](super::Run::resume) starts or continues it.
     Saved(RunDirectory),
 }
 
@@ -27,12 +27,13 @@ pub struct Outcome {
     pub summary: RunJson,
     /// Where the run's files are.
     pub directory: RunDirectory,
-    /// The run's HTML page, and why specs failed.
+    /// The run's HTML report, with failure causes.
     pub page: HtmlReport,
 }
 
 impl Outcome {
-    /// Whether the job passes, and why not. Unlike the verdict, this knows of notes and of what a rerun had to show.
+    /// Whether the CI job passes, and if not, why. The verdict reflects only test results. The conclusion also excuses
+    /// known failures, and requires a rerun to cover all earlier failures.
     ///
     /// # Errors
     /// When the files of the run are damaged.

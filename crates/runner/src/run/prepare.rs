@@ -1,4 +1,5 @@
-//! The third step of a run: it gets its directory or its coordinator service, and its options are stored or read.
+//! The last step before a run starts: locks its directory or connects to its coordinator service, and saves or loads
+//! its options.
 
 use std::path::Path;
 
@@ -87,7 +88,8 @@ pub(super) async fn prepare_run(
     })
 }
 
-/// A service keeps the options with which a run was submitted. Later ones hold only for this program.
+/// Restores the options with which a run was submitted to a service. Options given on resume apply only to this
+/// process.
 fn restore_service_options(
     run: &mut ResolvedRun,
     stored_request: Option<RunRequest>,
@@ -108,7 +110,7 @@ fn restore_service_options(
     if changes_retries && original.options.confirm_failures {
         return Err(ServiceLimitation::RetryChange.into_error());
     }
-    // Whoever has submitted the run must not choose where this program writes.
+    // The run's submitter must not control where this process writes.
     if original.options.report_destination().is_some()
         && run.request.options.report_destination().is_none()
     {
@@ -119,7 +121,7 @@ fn restore_service_options(
     run.adopt_original_options(original, has_stored_options)
 }
 
-/// Saves the options, and the plans that were made of them, for the program that resumes the run.
+/// Saves the options and the plans derived from them, for a process that resumes the run.
 fn save_for_resume(run: &ResolvedRun, spec: &RunSpec, owner: &Owner) -> Result<(), Error> {
     let directory = owner.directory();
     run.request.save(owner)?;

@@ -1,4 +1,4 @@
-//! The options of a run as they are stored: in `options.json`, or in the ledger of a coordinator service.
+//! The options of a run as they are stored: in `options.json`, or in the database of a coordinator service.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -25,7 +25,8 @@ use crate::support::files::{read, read_error, write_json};
 /// The version of a stored [`RunRequest`].
 const FORMAT: u32 = 1;
 
-/// The options of a run, and what was read because of them. A later program needs none of the user's files.
+/// A run's options, with the data read from the files that they name, so that a later process needs none of the user's
+/// files.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct RunRequest {
@@ -33,18 +34,18 @@ pub(crate) struct RunRequest {
     pub(crate) options: Options,
     pub(crate) criteria: TriageCriteria,
     pub(crate) is_certified: bool,
-    /// The SHA-256 of the variables of each target, for `merge`.
+    /// The SHA-256 of each target's environment variables, for `merge`.
     pub(crate) variables: BTreeMap<String, String>,
-    /// The run on services whose failed specs this one tries again.
+    /// The id of the run on services whose failed specs this run retries.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) tries_of: Option<String>,
-    /// On services, the skips with reasons, by the name of their target.
+    /// For a run on a coordinator service: the run file's skipped specs and their reasons, by target name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) skips: BTreeMap<String, Vec<SkipWithReason>>,
-    /// What the run is meant to have, if it belongs into a history.
+    /// The run's expected targets, if it counts in the test history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) expected: Option<ExpectedResults>,
-    /// The flags that have described the run, which a resume may repeat.
+    /// Digests of the flags that started the run, which a resume may repeat.
     #[serde(default, skip_serializing_if = "FlagDigests::is_empty")]
     pub(super) flags: FlagDigests,
 }
@@ -64,7 +65,7 @@ impl RunRequest {
         }
     }
 
-    /// What the run is meant to have, with its current known failures.
+    /// The record of the run's expected targets, with its current known failures.
     pub(crate) fn expected_results(&self) -> Option<ExpectedResults> {
         Some(ExpectedResults { notes: self.criteria.notes.clone(), ..self.expected.clone()? })
     }
@@ -74,7 +75,7 @@ impl RunRequest {
         expected::write_record(owner, self.expected_results())
     }
 
-    /// That of a run in a directory; `None` if an earlier release has begun it.
+    /// Loads the request from a run's directory; `None` if an earlier release started the run.
     pub(crate) fn load(directory: &RunDirectory) -> Result<Option<Self>, Error> {
         let path = options_path(directory);
         match read(&path, MAX_SUMMARY_BYTES as usize) {
@@ -86,12 +87,12 @@ impl RunRequest {
         }
     }
 
-    /// The JSON of a run for a coordinator service, with this as a further key.
+    /// Serializes a run for a coordinator service, with this request as an extra key.
     pub(super) fn to_submission_json(&self, spec: &RunSpec) -> Result<Vec<u8>, Error> {
         submission_json(spec, &self.criteria, Some(self))
     }
 
-    /// That of a run on a coordinator service; `None` if an earlier release has submitted it.
+    /// Fetches the request from a coordinator service; `None` if an earlier release submitted the run.
     pub(crate) async fn fetch(client: &RunClient) -> Result<Option<Self>, Error> {
         #[derive(Deserialize)]
         struct Submission {
@@ -120,7 +121,8 @@ impl RunRequest {
     }
 }
 
-/// The JSON of a run with further keys. Coordinators of all releases store it as it is.
+/// Serializes a run with its known failures and its request as extra keys. Coordinators of all releases store this JSON
+/// unchanged.
 pub(crate) fn submission_json(
     spec: &RunSpec,
     criteria: &TriageCriteria,

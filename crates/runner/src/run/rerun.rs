@@ -1,7 +1,7 @@
-//! `--rerun-failed`: selects all that has to pass to make up for earlier results.
+//! `--rerun-failed`: selects the specs that must pass to clear the failures of an earlier run.
 //!
-//! Settings come from the earlier run only if its ledger is here. Other results give nothing but the names of specs: a
-//! downloaded file must not choose the program that runs, or its arguments.
+//! Settings come from the earlier run only if its ledger (database) is available. Other results supply only spec names:
+//! a downloaded file must not choose the binary that runs, or its arguments.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,18 +24,18 @@ use crate::setup::suites::discovery::discover_catalogs;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// What earlier results leave open.
+/// The specs and problems that an earlier run left unresolved.
 #[derive(Debug)]
 pub(super) struct Rerun {
     /// The id of the run, or the name of its file.
     run: String,
-    /// By the name of the new target.
+    /// The specs to rerun, by target name in the new run.
     targets: BTreeMap<String, SpecsToRerun>,
-    /// What no spec can make up for.
+    /// Problems that no passing spec can clear.
     problems: Vec<Problem>,
     /// The user's `--spec`.
     name_filter: Option<String>,
-    /// The user's `--focus`, if a filter on the command line may leave out failed specs.
+    /// The user's `--focus` values. `Some` if any filter on the command line may exclude failed specs.
     user_focus: Option<Vec<String>>,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct Rerun {
 #[derive(Debug, Default)]
 struct SpecsToRerun {
     failed: BTreeSet<String>,
-    /// Those that have no result, or may have caused a failure outside of specs.
+    /// Specs that have no result, or may have caused a failure outside of specs.
     inconclusive: BTreeSet<String>,
 }
 
@@ -68,7 +68,7 @@ impl SpecsToRerun {
 }
 
 impl Rerun {
-    /// Makes the settings of an earlier run those of its rerun.
+    /// Adapts an earlier run's specification for its rerun, and keeps only the targets with specs to rerun.
     pub(super) fn retain_targets_to_rerun(
         earlier: &Run,
         name_filter: Option<&str>,
@@ -80,7 +80,7 @@ impl Rerun {
             .flat_map(|target| &target.tests)
             .filter(|test| test.has_failed());
         let failed: SpecList = failed.map(|test| test.name.as_str()).collect();
-        // A name with labels is found only later, in the suite.
+        // A name that includes labels can only be resolved later, against the suite.
         let matching = name_filter
             .map(|name_filter| failed.find_by_name(name_filter))
             .filter(|matching| !matching.is_empty());
@@ -100,8 +100,8 @@ impl Rerun {
         });
     }
 
-    /// Makes a run one of earlier failures. A target gets those of the earlier target with its name, and those of all
-    /// earlier targets that the run does not have.
+    /// Turns `spec` into a rerun. Each target gets the failures of the earlier target with the same name, and of all
+    /// earlier targets that the new run lacks.
     pub(super) fn new(
         earlier: Run,
         name_filter: Option<String>,
@@ -136,14 +136,14 @@ impl Rerun {
         Ok(Self { run, targets, problems, name_filter, user_focus })
     }
 
-    /// Makes the run select the specs, and says what it has to show.
+    /// Sets each target's focus to the specs to rerun, and returns what the results must contain.
     pub(super) async fn select(
         mut self,
         spec: &mut RunSpec,
         is_local: bool,
         notices: &Notices,
     ) -> Result<RerunExpectations, Error> {
-        // Without any focus, Kubernetes' suite skips the specs of features.
+        // Without any focus, Kubernetes' suite skips its `[Feature:...]` specs.
         let user_focus = self.user_focus.clone().filter(|focus| !focus.is_empty());
         for target in &mut spec.targets {
             take(&mut target.suite.args, &["ginkgo.focus"]);
@@ -168,7 +168,7 @@ impl Rerun {
         Ok(RerunExpectations { specs, problems: self.problems })
     }
 
-    /// For pods and services, whose suites are not known before the run.
+    /// Selects specs by name, for pods and services, whose suites cannot be listed before the run.
     fn select_by_names(
         &mut self,
         spec: &mut RunSpec,
@@ -233,7 +233,7 @@ impl Rerun {
         Ok(expected)
     }
 
-    /// The positions of a target's specs in its suite. One that is missing keeps the run from passing.
+    /// The indexes in `suite` of a target's specs to rerun. A missing spec keeps the run from passing.
     fn find_specs(
         &mut self,
         target: &str,
@@ -274,7 +274,7 @@ impl Rerun {
         indexes
     }
 
-    /// Keeps the failed specs that `--spec` names. Their suites know their labels.
+    /// Keeps only the failed specs that `--spec` matches. `suites` supplies their labels.
     fn apply_name_filter(
         &mut self,
         suites: &BTreeMap<String, (&Catalog, SpecList)>,
@@ -311,7 +311,8 @@ fn is_spec(test: &Test) -> bool {
     test.role == Role::Test && !is_plugin_test(&test.name)
 }
 
-/// A suite process counts as one. The steps of a CI job have no brackets.
+/// Whether a suite node, such as `[BeforeSuite]`, or a suite process has failed. Their names start with a bracket,
+/// unlike those of CI job steps.
 fn is_failed_suite_node(test: &Test) -> bool {
     test.role == Role::Setup
         && test.has_failed()
@@ -319,7 +320,7 @@ fn is_failed_suite_node(test: &Test) -> bool {
         && !is_plugin_test(&test.name)
 }
 
-/// Says what else is wrong with an earlier target, and gives what keeps a rerun from passing.
+/// Warns about an earlier target's problems outside of specs, and returns those that keep a rerun from passing.
 fn inherited_problems(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
     let mut reasons = Vec::new();
     for test in target.tests.iter().filter(|test| test.has_failed() && !is_spec(test)) {
@@ -344,7 +345,8 @@ fn inherited_problems(target: &TargetRun, notices: &Notices) -> Vec<Problem> {
         .collect()
 }
 
-/// Ginkgo writes the specs that it has not got to like those that were not selected.
+/// Whether the results identify every selected spec. They may not, because a spec that Ginkgo never reached looks the
+/// same as an unselected spec.
 fn identifies_all_specs(target: &TargetRun) -> bool {
     let spec_count = target.tests.iter().filter(|test| is_spec(test)).count();
     let selected_count: i64 = target

@@ -1,4 +1,5 @@
-//! The first step of a run: reading what to run.
+//! The first step of a run: turns its options, and either a run file or a selection (the flags that choose suite,
+//! specs, and clusters), into a complete specification.
 
 use std::path::Path;
 
@@ -36,14 +37,14 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// A run whose description has been read.
+/// A run whose run file or flags have been read, and that is ready to be checked and started.
 #[derive(Debug)]
 #[must_use = "a run does nothing until it is started"]
 pub struct ResolvedRun {
     pub(super) start: StartKind,
-    /// The run file, for findings about its lines.
+    /// The run file, for diagnostics that point to its lines.
     pub(super) file: Option<LoadedRunFile>,
-    /// The earlier failures that it repeats.
+    /// For `--rerun-failed`, the earlier failures.
     pub(super) rerun: Option<Rerun>,
     pub(super) request: RunRequest,
     /// The run to resume; `None` for the newest.
@@ -63,7 +64,7 @@ pub struct ResolvedRun {
     pub(super) startup: Startup,
 }
 
-/// With an `startup`, a described run gets its directory there as soon as its targets are known.
+/// Resolves a run. If `startup` is given, the run's directory is created as soon as its targets are known.
 pub(super) async fn resolve(
     mut run: Run,
     startup: Option<&mut Startup>,
@@ -190,10 +191,10 @@ pub(super) async fn resolve(
 }
 
 impl Run {
-    /// Only reads the run file or the selection, for a front end that shows a run without starting it.
+    /// Reads the run file or the selection, for a caller that shows a run without starting it.
     ///
     /// # Errors
-    /// When the description has mistakes, or the run has none.
+    /// When the run file or selection is invalid, or the run has neither.
     #[doc(hidden)]
     pub async fn preview(
         self,
@@ -202,10 +203,11 @@ impl Run {
         self.preview_for(RunFilePurpose::Run, path_checks).await
     }
 
-    /// Like [`Self::preview`], for a front end that only lists the specs. A suite that is named then needs no cluster.
+    /// Like [`Self::preview`], for a caller that only lists the specs. An explicitly named suite then needs no
+    /// cluster.
     ///
     /// # Errors
-    /// The same.
+    /// As for [`Self::preview`].
     #[doc(hidden)]
     pub async fn preview_specs(
         self,
@@ -231,7 +233,7 @@ impl Run {
         Ok((run_file, options.sharding().read(&self.notices)?))
     }
 
-    /// Reads the run file or one of its targets. Without a file, it makes one of the selection.
+    /// Reads the run file, or one of its targets. Without a file, generates one from the selection.
     async fn read_run_file(
         &self,
         path: Option<&Path>,
@@ -254,7 +256,7 @@ impl Run {
         load_single_target(path, &cell, self.options.mode, path_checks, &self.notices)
     }
 
-    /// Refuses a target without a run file, and clusters that would not be used.
+    /// Rejects `--target` without a run file, and cluster flags that would be ignored.
     fn check_target(&self) -> Result<(), Error> {
         let has_file = matches!(
             self.source,
@@ -277,7 +279,7 @@ impl Run {
         }
     }
 
-    /// Adds the options among the suite's arguments, and makes paths absolute.
+    /// Picks up the report options from the suite's arguments, and makes paths absolute.
     fn normalize_options(&mut self) -> Result<(), Error> {
         if let RunSource::FileOrFlags(_, flags) | RunSource::FailuresOf { flags, .. } = &self.source
         {
@@ -293,7 +295,8 @@ impl Run {
 }
 
 impl ResolvedRun {
-    /// Takes up the options with which the run began. `has_stored_options`: whether all of them were stored.
+    /// Adopts the options with which a resumed run started, and rejects forbidden changes. `has_stored_options` is
+    /// false for runs of older releases, which did not store all options.
     pub(super) fn adopt_original_options(
         &mut self,
         mut original: RunRequest,
@@ -332,13 +335,13 @@ fn cannot_change_error(flags: &str) -> Error {
     )
 }
 
-/// Names the settings that have no effect on services.
+/// Warns about settings that have no effect on services.
 fn warn_of_service_limitations(run: &Run, spec: &RunSpec, file: Option<&LoadedRunFile>) {
     let flags = match &run.source {
         RunSource::FileOrFlags(None, flags) | RunSource::FailuresOf { flags, .. } => Some(flags),
         _ => None,
     };
-    // Without --suite, flags mean the release of each cluster, as workers do.
+    // Without --suite, the flags select each cluster's release, which is also what workers use.
     let chooses_suite = flags.is_none_or(|flags| flags.suite.is_some());
     let limitations = [
         (spec.pods.is_some(), ServiceLimitation::Pods),
@@ -351,7 +354,7 @@ fn warn_of_service_limitations(run: &Run, spec: &RunSpec, file: Option<&LoadedRu
     }
 }
 
-/// Names the flags that say where a run takes place. The saved file describes only the run.
+/// Tells the user which flags `--save` omits: the saved file describes the run, but not where it executes.
 fn note_unsaved_flags(run: &Run) {
     let flags = [
         (run.location.results.is_some(), "--results"),
@@ -374,7 +377,8 @@ async fn load_rerun(
     flags: &Selection,
 ) -> Result<(RunSpec, Options, multibeam_reader::Run), Error> {
     let Run { location, notices, .. } = run;
-    // A download may have a ledger too, which must not choose what runs against the user's clusters.
+    // Downloaded results may include the earlier run's settings, which must not decide what runs against the user's
+    // clusters.
     let results_dir = location.results().canonicalize().ok();
     let is_outside_results = Path::new(id)
         .canonicalize()
@@ -405,7 +409,7 @@ async fn load_rerun(
     Ok((run_file.run, run_file.options, earlier))
 }
 
-/// Reads a run file, or makes one of the selection, and fetches the suites of its releases.
+/// Reads a run file, or generates one from the selection, and fetches the suites of its releases.
 async fn load_run_file_and_suites(
     run: &Run,
     path: Option<&Path>,
@@ -423,7 +427,8 @@ async fn load_run_file_and_suites(
         PathChecks { suites: checks_suites, kubeconfigs: is_local, results: checks_results_dir };
     let run_file = run.read_run_file(path, selection, purpose, path_checks).await;
     if matches!(run.source, RunSource::FileOrFlags(..)) && !compat::asks_for_dry_run(selection) {
-        // This comes before all else that can fail or take long. For that, the targets are read without their files.
+        // Create the run's directory before anything else that is slow or can fail. If loading failed, read the targets
+        // again without checking the files that they name.
         let unchecked_file = match (&run_file, path) {
             (Err(_), Some(path)) => {
                 load_file(path, options.mode, PathChecks::NOTHING, &Notices::default()).ok()

@@ -1,6 +1,7 @@
-//! `--confirm-failures` on services. The tries are a run of their own there, with an id that
-//! follows from that of their run. So the coordinator and each program that waits for them may
-//! start them, they start once, and their findings can be read from the ledger at any time.
+//! Implements `--confirm-failures`, which retries failed specs, for runs on a coordinator service.
+//!
+//! The retries are a separate run, whose id is derived from the first run's id. So they start only once, even if the
+//! coordinator and several waiting clients all submit them, and their results can be looked up at any time.
 
 use std::time::Duration;
 
@@ -36,17 +37,17 @@ use crate::support::error::{Error, ErrorKind};
 use crate::support::files::private_temp_dir;
 use crate::support::notice::Notices;
 
-/// How long after the end of a run its tries may still start. Later, its clusters are other ones.
+/// How long after a run ends its retries may still start. Later, its clusters may have changed.
 const MAX_START_DELAY: Duration = Duration::from_secs(60 * 60);
 
-/// The longest pause after an error. Each attempt fetches the reports of the run.
+/// The longest backoff after an error. Each attempt fetches the reports of the run.
 const MAX_BACKOFF: Duration = Duration::from_secs(60);
 
-/// How many of the newest runs a coordinator looks at when it becomes active.
+/// How many of the newest runs a coordinator checks for pending retries when it becomes active.
 const RECENT_RUNS_TO_CHECK: usize = 32;
 
-/// Starts the tries of runs when they end, until this coordinator is no longer the active one.
-/// `client` are clients of it.
+/// Starts the retries of each run that ends, until this coordinator is no longer active. `client` is connected to this
+/// coordinator.
 pub async fn retry_failures_of_ended_runs(client: RunClient, mut ended_runs: Receiver<RunId>) {
     let list = || async { client.coordinator.clone().list_runs(ListRunsRequest {}).await };
     let response = retry(Backoff::SERVICE, random, list).await;
@@ -74,7 +75,7 @@ pub async fn retry_failures_of_ended_runs(client: RunClient, mut ended_runs: Rec
     }
 }
 
-/// Repeats `work` while it fails because of its environment, as long as tries may still start.
+/// Repeats `work` after any error except invalid input, for up to [`MAX_START_DELAY`].
 async fn retry_during_outage<F>(work: impl Fn() -> F) -> Result<(), Error>
 where
     F: Future<Output = Result<(), Error>>,
@@ -93,7 +94,7 @@ where
     }
 }
 
-/// Waits for the tries of a run that has ended, if it was submitted with `--confirm-failures`.
+/// Waits for the retries of a finished run, if it was submitted with `--confirm-failures`.
 ///
 /// # Errors
 /// When they cannot be started or followed.
@@ -117,17 +118,18 @@ pub async fn await_retries(client: &RunClient, notices: &Notices) -> Result<(), 
         .await
 }
 
-/// The tries of a run on services.
+/// The retries of the failed specs of a run on services.
 pub(crate) struct ServiceRetries<'a> {
     pub(crate) client: &'a RunClient,
-    /// The run, with its files on this host.
+    /// The results of the first run, fetched to this host.
     pub(crate) first_run: &'a RunResults,
-    /// What decides which specs run again. All programs that start or read them need the same.
+    /// Determines which specs are retried. All processes that start or read the retries must use the same request.
     pub(crate) request: &'a RunRequest,
 }
 
 impl<'a> ServiceRetries<'a> {
-    /// Starts them unless somebody has, and waits for their end. They go on if this is left.
+    /// Starts the retries unless they are already running, and waits for them. They continue if the caller stops
+    /// waiting.
     pub(super) async fn start_and_wait(
         &self,
         control: &Control,
@@ -177,7 +179,7 @@ impl<'a> ServiceRetries<'a> {
         }
     }
 
-    /// What they have found so far. The logs of failed ones are added to the files of the run.
+    /// The retry results so far. The logs of failed retries are added to the first run's files.
     pub(crate) async fn findings(&self, notices: &Notices) -> Result<Vec<PassFailTally>, Error> {
         if !(self.request.options.confirm_failures
             && has_retryable_failures(&self.first_run.summary))
@@ -248,12 +250,12 @@ impl<'a> ServiceRetries<'a> {
     }
 }
 
-/// The run with the tries. One that was resumed has others for each of its ends.
+/// A client for the run with the retries. Each resume of the first run gets a new retry run.
 fn retry_run_client(client: &RunClient, first_run: &RunJson) -> RunClient {
     client.with_run(format!("{}-tries{}", client.run, first_run.resumed.len() + 1))
 }
 
-/// Whether tries are in progress, or may still start.
+/// Whether the retries are in progress, or may still start.
 async fn are_retries_pending(retry_run: &RunClient, first_run: &RunJson) -> Result<bool, Error> {
     Ok(summary_if_exists(retry_run)
         .await?
@@ -279,7 +281,7 @@ mod tests {
 
     use super::*;
 
-    /// Whether work that fails so often succeeds in the end, and how many attempts were made.
+    /// Runs work that fails `failures` times. Returns whether it finally succeeded, and the number of attempts.
     async fn after_failures(kind: ErrorKind, failures: u32) -> (bool, u32) {
         let attempts = Cell::new(0);
         let work = || async {

@@ -1,4 +1,4 @@
-//! A run that has started, and the files that are written when its suite has ended.
+//! Holds the state of a started run, and writes its result files when its suite has finished.
 
 use std::time::Duration;
 
@@ -20,14 +20,15 @@ use crate::services::embedded::EmbeddedServices;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind};
 
-/// How long to try to write the results of a run whose parts have failed.
+/// The time limit for writing partial results after an error.
 const SALVAGE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A run that its coordinator has.
+/// A run that its coordinator has accepted.
 pub(super) struct StartedRun {
     pub(super) client: RunClient,
     pub(super) directory: RunDirectory,
-    /// The coordinator, ledger, and workers in this process; `None` if services run the run.
+    /// The coordinator, ledger (database of results), and workers in this process; `None` for a run on a coordinator
+    /// service.
     pub(super) embedded: Option<EmbeddedServices>,
     pub(super) audit_spool: AuditSpool,
 }
@@ -37,10 +38,12 @@ pub(super) struct EndedRun {
     pub(super) owner: Owner,
     pub(super) status: RunStatus,
     pub(super) summary: RunJson,
-    /// Whether its report directory was filled. If not, the run still gets its plugins and its page.
+    /// The result of copying to `--report-dir`. After a failure, plugins still run and the HTML report is still
+    /// written.
     pub(super) report_copy_result: Result<(), Error>,
 }
 
+/// Writes the result files, saves the spec durations and the API coverage, and takes cluster snapshots.
 pub(super) async fn collect_results(
     run: &ResolvedRun,
     started: &mut StartedRun,
@@ -54,7 +57,8 @@ pub(super) async fn collect_results(
     let reports = async {
         let RunSummaries { suite, full } =
             fetch_into_run_dir(&client.results, id, &owner.phase(), &owner).await?;
-        // For the next steps and the caller, a target that was stopped has no verdict.
+        // `full` gives a stopped target a verdict, but the next steps and the caller expect none. So compose the
+        // summary as if the run were still active.
         Ok::<_, FetchError>(match suite.verdict {
             Some(_) => full,
             None => compose_run_summary(suite, &Phase::Active(Activity::Running), &path),
@@ -65,7 +69,7 @@ pub(super) async fn collect_results(
         Err(error) => {
             let is_interrupted = error.kind() == ErrorKind::Interrupted;
             let error = if is_interrupted { error } else { notices.announce(error) };
-            // Write what there is. If the ledger is what failed, this does not work.
+            // Write partial results. This does not work if the ledger itself has failed.
             let _ = tokio::time::timeout(SALVAGE_TIMEOUT, reports).await;
             return Err(error);
         }
@@ -77,14 +81,14 @@ pub(super) async fn collect_results(
         let hint = "the run has ended: fix this, then write its files with";
         notices.announce(error.hint(format!("{hint} `multibeam results {id}`")))
     })?;
-    // The many rounds of one run would push all other runs out of the history.
+    // The many rounds of a `--repeat` run would push all other runs out of the timing history.
     if let Some(embedded) = &started.embedded
         && !summary_result.as_ref().is_ok_and(RunJson::is_repeated)
     {
         LocalHistory::new(started.directory.results())
             .add_or_warn(&embedded.durations().await, notices);
     }
-    // A stop may have come too late to matter.
+    // The run may have finished before a stop took effect.
     if let Ok(RunJson { ended: Some(_), verdict, .. }) = &summary_result {
         status.verdict = status.verdict.or(*verdict);
     }
@@ -114,6 +118,7 @@ pub(super) async fn collect_results(
 }
 
 impl StartedRun {
+    /// Awaits `work`, but gives up if the disk stalls and the user forces an exit.
     async fn await_disk_work<T>(&self, work: impl Future<Output = T>) -> Result<T, Error> {
         match &self.embedded {
             Some(embedded) => embedded.await_disk_work(work).await,

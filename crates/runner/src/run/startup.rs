@@ -1,5 +1,5 @@
-//! The directory that a new run has from its first second, so that it can be stopped, and so that a gate sees it even if
-//! it does not start.
+//! Creates a new run's directory as early as possible, so that the run can be stopped, and so that `grid --gate` sees
+//! it even if it fails to start.
 
 use std::path::Path;
 
@@ -16,7 +16,7 @@ use crate::setup::run_file::load::LoadedRunFile;
 use crate::setup::suites::selection::Selection;
 use crate::support::error::{Error, ErrorKind};
 
-/// How far a run has come with its directory.
+/// The state of a starting run: the handle for stopping it, and the lock on its directory once the directory exists.
 #[derive(Debug, Default)]
 pub(super) struct Startup {
     pub(super) control: Control,
@@ -24,7 +24,8 @@ pub(super) struct Startup {
 }
 
 impl Startup {
-    /// Makes the directory, unless the run has one. `expected` is its record, if it belongs into a history.
+    /// Creates the run's directory, unless it exists. `expected` lists the targets that should get results, if the run
+    /// counts in the test history.
     pub(super) async fn create_directory(
         &mut self,
         results_dir: &Path,
@@ -38,7 +39,7 @@ impl Startup {
         self.claim.insert(Box::new(claim)).record_expected(expected)
     }
 
-    /// Makes the directory of a run of which only the description was read. A run without targets gets none.
+    /// Creates the directory as soon as the run file is parsed. A run without targets gets none.
     pub(super) async fn create_for_file(
         &mut self,
         run: &Run,
@@ -67,8 +68,8 @@ impl Startup {
         self.create_directory(file.results_at(&run.location), &file.run.name, expected).await
     }
 
-    /// Makes the directory of a run without a run file whose suite or cluster is not there to name its targets. A
-    /// mistake in its flags gets none.
+    /// Creates the directory for a run whose targets are unknown, because it has no run file and its suite or cluster
+    /// is unavailable. The previous run's targets are assumed. A run with invalid flags gets no directory.
     pub(super) async fn create_like_last_run(
         &mut self,
         run: &Run,
@@ -92,7 +93,7 @@ impl Startup {
         }
     }
 
-    /// Ends a run that does not start, and gives its error back.
+    /// Records that the run failed to start, releases its directory, and returns `error`.
     pub(super) async fn fail(&mut self, error: Error) -> Error {
         if let Some(claim) = self.claim.take() {
             claim.release(Some(&error)).await;
@@ -101,7 +102,8 @@ impl Startup {
     }
 }
 
-/// What a run with this name is meant to have, without its known failures; `None` if it belongs into no history.
+/// Builds the record of a run's expected targets, without known failures; `None` if the run does not count in the test
+/// history.
 pub(super) fn expected_record(
     run: &Run,
     options: &Options,

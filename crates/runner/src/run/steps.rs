@@ -1,17 +1,17 @@
-//! The steps of a run, from top to bottom:
+//! The steps of a run, in order:
 //!
 //! 1. [`resolve`] reads what to run, gives the run its directory, and downloads Kubernetes' suite if that is needed.
-//! 2. [`check_run`] looks at the clusters and into the suites.
+//! 2. [`check_run`] checks the clusters and the suites.
 //! 3. [`prepare_run`] saves the run's options, locks the directory of a resumed run, or connects to a coordinator service.
 //! 4. [`start_in_this_process`] starts a coordinator, a ledger (the store of results), and workers in this process. A run on services
 //!    is submitted instead.
-//! 5. [`follow`] passes the events on until the suite ends or is stopped.
-//! 6. [`collect_results`] writes the result files, keeps the durations and the API coverage, and takes snapshots.
-//! 7. [`EmbeddedServices::shutdown`] removes worker pods and closes the ledger, also after an error.
+//! 5. [`follow`] relays events until the suite finishes or is stopped.
+//! 6. [`collect_results`] writes the result files, saves the durations and the API coverage, and takes snapshots.
+//! 7. [`EmbeddedServices::shutdown`] deletes worker pods and closes the ledger, even after an error.
 //! 8. [`run_plugins`] runs the plugins, if there are any, and then takes the snapshots in place of step 6.
 //! 9. [`examine_results`] compares the results with known and earlier failures.
-//! 10. [`add_html_report`] makes the page of the run from its files.
-//! 11. [`confirm_failures`] runs failed specs again, if that is wanted.
+//! 10. [`add_html_report`] generates the HTML report from the run's files.
+//! 11. [`confirm_failures`] retries failed specs, if requested.
 //!
 //! [`execute`] calls steps 2 and 3, and [`run_in_this_process`] or [`run_on_service`] the others.
 //! docs/architecture.md has the phases of these steps, and what happens to a test during step 5.
@@ -73,10 +73,11 @@ impl Run {
         })
     }
 
-    /// Like [`Self::resolve`], for a run that is going to start. It gets its directory, and obeys `control` from now on.
+    /// Like [`Self::resolve`], for a run that is about to start. It creates the run's directory, and can be stopped
+    /// through `control`.
     ///
     /// # Errors
-    /// The same, and when it is stopped.
+    /// As for [`Self::resolve`], and when the run is stopped.
     #[doc(hidden)]
     pub async fn resolve_for_start(self, control: &Control) -> Result<ResolvedRun, Error> {
         let mut startup = Startup { control: control.clone(), claim: None };
@@ -86,10 +87,10 @@ impl Run {
         }
     }
 
-    /// Only reads what to run, for a front end that needs to know where the results go before the run starts.
+    /// Only reads the run's settings, for a caller that needs the results directory before the run starts.
     ///
     /// # Errors
-    /// When the description has mistakes, or a suite cannot be fetched.
+    /// When the settings are invalid, or a suite cannot be fetched.
     pub async fn resolve(self) -> Result<ResolvedRun, Error> {
         resolve(self, None).await
     }
@@ -107,7 +108,7 @@ impl ResolvedRun {
         Handle::new(self.startup.control.clone(), |caller| execute(self, caller))
     }
 
-    /// Owns the directory of a run on services, unless the user ends the wait for another command.
+    /// Locks the local directory of a run on services. The user can interrupt the wait for the lock.
     pub(super) async fn claim_output_dir(
         &self,
         directory: &RunDirectory,
@@ -146,7 +147,7 @@ impl ResolvedRun {
     }
 }
 
-/// Saves a run for a process in the background. A dry run without plugins needs none.
+/// Saves a run for a background process. A dry run without plugins finishes here instead.
 async fn save_for_background(run: &ResolvedRun, owner: &Owner) -> Result<DetachedRun, Error> {
     let (directory, notices) = (owner.directory(), &run.notices);
     if let StartKind::New(spec) = &run.start {
@@ -176,7 +177,7 @@ async fn execute(mut run: ResolvedRun, caller: CallerChannel) -> Result<Outcome,
     };
     let outcome = Box::pin(run_in_this_process(run, &claim, &caller)).await;
     let has_started = claim.owner.phase() != Phase::Active(Activity::Resuming);
-    // The summary shows at most failed specs, which notes may cover, and the job fails all the same.
+    // Mark the error, so that the job fails even if its summary shows only passes and known failures.
     if outcome.is_err() && has_started && has_complete_results(claim.directory()) {
         let _ = write_with_checksum(&claim.owner, ERROR_MARKER_FILE, b"");
     }
@@ -184,11 +185,11 @@ async fn execute(mut run: ResolvedRun, caller: CallerChannel) -> Result<Outcome,
     outcome
 }
 
-/// Steps 2 and 3.
+/// Checks the run, then claims its directory or connects to its service.
 async fn check_and_prepare(run: &mut ResolvedRun) -> Result<PreparedRun, Error> {
     let control = run.startup.control.clone();
     let checked = control.unless_stopped(async {
-        // A run that is given as a `RunSpec` is a part of another command, which has its own record.
+        // A run given as a `RunSpec` is part of another command, which records a failed start itself.
         if let (StartKind::New(spec), None) = (&run.start, &run.location.endpoint)
             && (run.file.is_some() || run.rerun.is_some())
         {
@@ -257,7 +258,7 @@ async fn run_in_this_process(
         }
         let shutdown_result =
             OptionFuture::from(embedded.map(|services| services.shutdown(claim))).await;
-        // If both fail, the error has both messages. A wait for the disk that was given up is reported once.
+        // If both fail, the error has both messages. An interrupted wait for the disk is reported only once.
         let is_duplicate = |shutdown_result: &Result<(), Error>| {
             suite_result.is_err()
                 && shutdown_result
@@ -281,7 +282,7 @@ async fn run_in_this_process(
         .await
 }
 
-/// Steps 5 and 6.
+/// Follows the suite until it finishes, and writes the result files.
 async fn run_suite(
     run: &ResolvedRun,
     started: &mut StartedRun,
@@ -303,7 +304,8 @@ async fn run_suite(
             Phase::Active(Activity::Running),
             may_mask_failure == Some(true),
         )?;
-        // An earlier summary says that the run was stopped. If this fails, the end of the run replaces it.
+        // After a resume, the old summary still says that the run was stopped. If this update fails, the final summary
+        // replaces it.
         if claim.directory().summary().exists()
             && let Ok(suite) = fetch::fetch_summary(&client.results, &client.run).await
         {
@@ -317,7 +319,7 @@ async fn run_suite(
     collect_results(run, started, owner.clone(), follow_result, caller).await
 }
 
-/// Takes the results so far of a run that has no suite, or whose suite had ended before the resume.
+/// Uses the existing results of a run that has no suite, or whose suite had finished before the resume.
 async fn skip_suite(
     run: &ResolvedRun,
     owner: &Owner,
@@ -336,7 +338,8 @@ async fn skip_suite(
     })
 }
 
-/// Removes what an earlier end of the run has left. `may_mask_failure`: whether a stop may hide a failure of `TestMain`.
+/// Enters `phase`, and clears the checksums and the triage (classification of failures) from before a resume. Set
+/// `may_mask_failure` if the earlier stop may have masked a `TestMain` failure.
 fn enter_phase_and_reset(
     run: &ResolvedRun,
     owner: &Owner,
@@ -348,7 +351,7 @@ fn enter_phase_and_reset(
     stored::reset_triage(owner, may_mask_failure || !run.request.criteria.is_empty())
 }
 
-/// The phase in which a run is left. A cancel that the ledger has not seen goes into the summary here.
+/// Determines the run's final phase. A cancel that the ledger has not recorded is added to the summary here.
 fn final_phase(ended: &mut EndedRun, control: &Control) -> Result<Phase, Error> {
     if ended.status.verdict.is_some() {
         return Ok(Phase::Ended);
@@ -366,11 +369,11 @@ fn final_phase(ended: &mut EndedRun, control: &Control) -> Result<Phase, Error> 
 async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
     let options = &mut run.request.options;
     options.report_destination().map_or(Ok(()), |reports| reports.create())?;
-    // A resumed run was checked when it began, and plugins alone have no suite to check.
+    // A resumed run was checked when it first started, and a run with only plugins has no suite to check.
     let has_suite = run.plugins.as_ref().is_none_or(|plugins| plugins.has_suite);
     let (StartKind::New(spec), true) = (&mut run.start, has_suite) else { return Ok(()) };
     if let Some(reports) = options.report_destination() {
-        // A rerun may be made from these very reports, which a mistake in its flags must not remove.
+        // A rerun may use these reports as its input, so keep them until its flags are validated.
         if run.rerun.is_none() {
             reports.clear(Some(spec))?;
         }
@@ -394,11 +397,12 @@ async fn check_run(run: &mut ResolvedRun) -> Result<(), Error> {
         run.request.criteria.rerun = Some(rerun.select(spec, is_local, notices).await?);
     }
     if run.location.endpoint.as_deref().and_then(site::directory_from_endpoint).is_some() {
-        // `deploy` has given these kubeconfigs to the workers, so they deserve no warning.
+        // `deploy` has given these kubeconfigs to the workers, so do not warn that they are ignored.
         spec.clusters.iter_mut().for_each(|cluster| cluster.kubeconfig = None);
     }
     if is_local {
-        // No history has other runs.
+        // The context (cluster versions and skip reasons) is only for the test history, which excludes dry runs,
+        // reruns, and repeated runs.
         let counts_in_history = !run.is_dry && spec.rerun_of.is_none() && options.repeat.is_none();
         let context_spec = counts_in_history.then(|| spec.clone());
         let contexts =
@@ -468,7 +472,7 @@ async fn follow(
         .await;
     caller.send(Event::Ended).await;
     let resume = resume_command(run, &started.directory);
-    // The outer error is that of the coordinator, the ledger, or a worker in this process.
+    // The outer error means that the coordinator, the ledger, or a worker in this process has failed.
     follow_result.map_err(|error| error.hint(format!("fix this, then continue with `{resume}`")))?
 }
 
@@ -501,7 +505,7 @@ fn add_html_report(run: &ResolvedRun, ended: EndedRun) -> Result<Outcome, Error>
         run_location(run),
         &run.notices,
     );
-    // This error comes last, so that the page is written in any case.
+    // This error comes last, so that the HTML report is always written.
     report_copy_result.map(|()| Outcome { status, summary, directory, page })
 }
 

@@ -1,4 +1,4 @@
-//! Giving a run to a coordinator service.
+//! Submits a run to a coordinator service.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::services::served::RunClient;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// If a coordinator takes longer to start a run, the user is told why.
+/// If a coordinator takes longer than this to accept a run, the user is told why.
 const WAIT_NOTICE_DELAY: Duration = Duration::from_secs(2);
 
-/// Submits a new run, or one to resume. `client` gets its id.
+/// Submits a new run, or a run to resume, and stores its id in `client`.
 pub(super) async fn submit(
     client: &mut RunClient,
     request: SubmitRequest,
@@ -22,7 +22,7 @@ pub(super) async fn submit(
 ) -> Result<(), Error> {
     loop {
         match submit_once(client, request.clone(), notices).await {
-            // It was active a moment ago. A standby has done nothing with the request.
+            // The coordinator has just become a standby. It has not acted on the request, so retrying is safe.
             Err(status) if status.metadata().contains_key(STANDBY) => {
                 find_active_coordinator(&client.endpoints, 1, notices).await?;
             }

@@ -1,7 +1,9 @@
-//! The files that a suite writes by itself, such as a report. Specs that run again would replace them.
+//! Backs up and restores the files that a suite writes itself, such as a report, because retried specs would overwrite
+//! them.
 //!
-//! Nothing says which program has written a file. So one is only put back if it was last written while a suite node or
-//! a failed spec ran, and no program has it open. Its newer content is kept beside it.
+//! There is no record of which process wrote a file. So a file is restored only if it was last modified while a failed
+//! spec or a suite node (such as `AfterSuite`) ran, and no process has it open. The content from the retries is saved
+//! as `<name>.again`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -22,13 +24,13 @@ use crate::support::error::Error;
 use crate::support::files::{read, write_file};
 use crate::support::notice::Notices;
 
-/// How many entries of directories are looked at, the nearest first.
+/// The limit on directory entries, which are scanned breadth-first.
 const MAX_SCANNED_ENTRIES: usize = 20_000;
 
-/// The most bytes of all files together.
+/// The limit on the total size of the backups.
 const MAX_BACKUP_BYTES: usize = 64 << 20;
 
-/// How far the time of a file may be behind the clock, in nanoseconds.
+/// How far a file's modification time may lag behind the clock.
 const MTIME_TOLERANCE_NANOS: i64 = 20_000_000;
 
 /// The files that were written during a run, in the working directories of its suites and at the paths in their settings.
@@ -38,7 +40,7 @@ pub(super) struct SuiteFileBackups(BTreeMap<PathBuf, FileBackup>);
 #[derive(Debug)]
 struct FileBackup {
     modified_at: i64,
-    /// `None` if it is too large.
+    /// `None` if the file is too large.
     content: Option<Vec<u8>>,
     was_written_by_suite: bool,
 }
@@ -77,7 +79,7 @@ impl SuiteFileBackups {
         Ok(Self(files))
     }
 
-    /// Puts back what was replaced, or says that it cannot. A file that has only grown stays.
+    /// Restores overwritten files, or warns if it cannot. A file that was only appended to is left as it is.
     pub(super) fn restore(&self, notices: &Notices) {
         for (path, backup) in self.0.iter().filter(|(path, backup)| {
             written_at(path).is_some_and(|modified_at| modified_at != backup.modified_at)
@@ -116,7 +118,7 @@ fn written_at(path: &Path) -> Option<i64> {
     Some(file.mtime().saturating_mul(1_000_000_000).saturating_add(file.mtime_nsec()))
 }
 
-/// Where the suites may write. Hidden files, links, and the results of runs are left out.
+/// The paths that the suites may write to. Hidden files, symlinks, and run results are not scanned.
 fn candidate_paths(spec: &RunSpec) -> BTreeSet<PathBuf> {
     let mut roots = BTreeSet::new();
     for suite in spec.targets.iter().map(|target| &target.suite) {

@@ -1,5 +1,5 @@
-//! The last steps of a run: its results are examined, and failed specs run again. The reports are written before, so a
-//! job that is killed loses none.
+//! Triage, the last steps of a run: classifies its failures as known, flaky, or consistent, which may include retrying
+//! failed specs. The reports are written first, so they survive if the job is killed.
 
 use std::sync::Arc;
 
@@ -35,7 +35,8 @@ use crate::services::secrets::decrypt_secrets;
 use crate::services::served::RunClient;
 use crate::support::error::Error;
 
-/// Stores what the conclusion needs beside the summary. If that is interrupted, the run counts as stopped.
+/// Compares the results with the known failures, and writes `triage.json`, which helps decide whether the job passes.
+/// If the comparison is interrupted, the run counts as stopped.
 pub(super) async fn examine_results(
     run: &ResolvedRun,
     ended: &mut EndedRun,
@@ -43,13 +44,15 @@ pub(super) async fn examine_results(
 ) -> Result<(), Error> {
     let (criteria, owner) = (&run.request.criteria, &ended.owner);
     enter_phase(owner, Step::Conclusion.into());
-    // A command may have had the files written, with checksums, at the very end of the suite.
+    // Another command may have requested the files just as the suite finished. Delete any checksums from that write,
+    // because the files are about to change.
     clear_checksums_and_error_marker(owner);
     let results = RunResults::in_directory(owner.path().to_owned())?;
     if ended.status.verdict.is_none() {
         return add_triage(owner, &results, None).await;
     }
-    // Of a run that an earlier release has begun, this may not have been known.
+    // A certified run must not list known failures. If an earlier release started the run, the resume could not check
+    // that.
     if criteria.notes.is_some() && requests_certification(&results.summary) {
         return Err(certified_run_with_notes_error());
     }
@@ -80,7 +83,7 @@ pub(super) async fn examine_results(
     if has_hidden_failures { rewrite_reports(run, ended).await } else { Ok(()) }
 }
 
-/// Writes the reports again, with the failures that the examination has found.
+/// Rewrites the reports to include failures of Go's `TestMain` that a failed spec or a stop had masked.
 async fn rewrite_reports(run: &ResolvedRun, ended: &mut EndedRun) -> Result<(), Error> {
     let ledger = OfflineLedger::open_with_owner(&ended.owner, &run.notices).await?;
     let write_result = ledger.write(&ended.owner).await;
@@ -94,6 +97,7 @@ async fn rewrite_reports(run: &ResolvedRun, ended: &mut EndedRun) -> Result<(), 
     Ok(())
 }
 
+/// Reads the specs that were skipped on one cluster and could not be tried on another.
 async fn unchecked_skips(
     run: &ResolvedRun,
     owner: &Owner,
@@ -110,8 +114,8 @@ async fn unchecked_skips(
     skips
 }
 
-/// Applies `--confirm-failures`. Nothing that goes wrong here changes the conclusion. A run on services has no `owner`
-/// while it waits, so that commands can write its files.
+/// Retries failed specs for `--confirm-failures`. An error here does not fail the job. `owner` is the lock on the run's
+/// directory. A run on a coordinator service waits without the lock, so that other commands can write its files.
 pub(super) async fn confirm_failures(
     run: &ResolvedRun,
     outcome: &Outcome,
@@ -138,7 +142,7 @@ pub(super) async fn confirm_failures(
             let client =
                 &RunClient::connect(urls, &run.location.tls, Some(&summary.run), false, notices)
                     .await?;
-            // The coordinator starts the tries that the run began with, whatever a resume says.
+            // The coordinator uses the retry options of the original submission, regardless of a resume's options.
             let stored_request = RunRequest::fetch(client).await?;
             let request = stored_request
                 .as_ref()
@@ -167,7 +171,8 @@ pub(super) async fn confirm_failures(
     }
 }
 
-/// A run in this process as it was submitted, with its secrets, and its record.
+/// Returns a local run's specification as submitted, with decrypted secrets, and its record in the ledger (the database
+/// of results).
 async fn spec_and_record(
     run: &ResolvedRun,
     owner: &Owner,

@@ -1,5 +1,4 @@
-//! The first two steps of a run, for a worker that is a service: it gets the suite of its
-//! cluster's release, and checks the cluster.
+//! Prepares a worker service for a run: downloads the suite for its cluster's release, and checks the cluster.
 
 use std::path::Path;
 
@@ -21,13 +20,15 @@ use crate::setup::suites::required::required_test_lists;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// The checks that another worker of the same run would trip. The run's lock keeps others out.
+/// The cluster checks that detect other runs. They are ignored, because a second worker of the same run would trigger
+/// them, and a Lease in the cluster already excludes other runs.
 const IGNORED_CHECKS: [&str; 2] = ["in-use", "leftovers"];
 
-/// Sets up the targets of a worker.
+/// A worker's hooks for getting the suite and checking the cluster before specs run.
 #[derive(Debug)]
 pub struct WorkerSetup {
-    /// Where suites come from; `None` if the worker has its own. One target downloads at a time.
+    /// Where suites are downloaded from; `None` if the worker was given a suite. The mutex allows one download at a
+    /// time.
     source: Option<Mutex<SuiteSource>>,
     /// The registry for the images of specs, unless a run names one.
     mirror: Option<String>,
@@ -35,10 +36,10 @@ pub struct WorkerSetup {
 }
 
 impl WorkerSetup {
-    /// `registry` means what `--registry` means for a run.
+    /// Creates the setup. `registry` has the same meaning as `--registry` for a run.
     ///
     /// # Errors
-    /// When it is neither a registry nor a path.
+    /// When `registry` is neither a registry nor a path.
     pub fn new(has_suite: bool, registry: Option<&str>, notices: Notices) -> Result<Self, Error> {
         let mirror = match registry.map(SuiteSource::parse).transpose()? {
             Some(SuiteSource::Registry(mirror)) => Some(mirror),

@@ -1,4 +1,4 @@
-//! What the process of a run holds from its first write to its last: the directory and the control socket.
+//! A process's claim on a run: the directory lock and the control socket, held from its first write to its last.
 
 use std::path::Path;
 
@@ -14,19 +14,20 @@ use crate::run::Control;
 use crate::support::error::Error;
 use crate::support::files::write_error;
 
-/// A run that this process runs. If this is dropped in an active phase, the run has died.
+/// This process's claim on a run. If the claim is dropped while the run is active, other commands report the run as
+/// `died`.
 #[derive(Debug)]
 pub(crate) struct RunClaim {
     pub(crate) socket: ControlSocket,
     pub(crate) owner: Owner,
-    /// The phase in which this process has found the run.
+    /// The run's phase when this process claimed it.
     pub(crate) previous_phase: Phase,
-    /// Whether the run's record stays if it does not start.
+    /// Whether the record of expected targets is kept if the run fails to start.
     keeps_record: bool,
 }
 
 impl RunClaim {
-    /// Makes a new run in a results directory.
+    /// Creates and claims a new run in a results directory.
     pub(crate) async fn create(
         results_dir: &Path,
         name: &str,
@@ -38,7 +39,7 @@ impl RunClaim {
         Ok(Self { socket, owner, previous_phase: Phase::Prepared, keeps_record: false })
     }
 
-    /// Records what a new run expects. That stays, even if the run does not start.
+    /// Records a new run's expected targets. The record is kept even if the run fails to start.
     pub(crate) fn record_expected(
         &mut self,
         expected: Option<ExpectedResults>,
@@ -47,7 +48,7 @@ impl RunClaim {
         expected::write_record(&self.owner, expected)
     }
 
-    /// Begins to resume a run. `force` also takes one that was cancelled.
+    /// Claims a run in order to resume it. A cancelled run needs `force`.
     pub(crate) async fn resume(
         owner: Owner,
         force: bool,
@@ -72,8 +73,8 @@ impl RunClaim {
         self.owner.directory()
     }
 
-    /// Gives the run up, with the error that has ended it. Of a new one that has not started, at most the record stays.
-    /// A resume that has not begun changes nothing.
+    /// Releases the claim. `error` is set if the run ended with one. A new run that never started keeps at most its
+    /// record of expected targets. A resume that never started restores the previous phase.
     pub(crate) async fn release(self, error: Option<&Error>) {
         match self.owner.phase() {
             Phase::Active(Activity::Starting) => match error.filter(|_| self.keeps_record) {

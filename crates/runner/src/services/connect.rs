@@ -1,4 +1,4 @@
-//! Connections to services.
+//! Opens gRPC connections to Multibeam's services, and finds the active coordinator.
 
 use std::error::Error as _;
 use std::time::Duration;
@@ -38,7 +38,7 @@ pub fn security(tls: &Tls) -> Result<Security, Error> {
     Credentials::read(&files).map(Security::MutualTls).or_fail(ErrorKind::Input)
 }
 
-/// A client for several equal servers. It connects when it is used, and again after a connection has ended.
+/// A client for the replicas of a service. It connects lazily, and reconnects when a connection is lost.
 ///
 /// # Errors
 /// When a URL or the certificates cannot be used.
@@ -46,7 +46,7 @@ pub fn endpoints(urls: &[String], tls: &Tls) -> Result<Endpoints, Error> {
     endpoints_by(urls, &security(tls)?)
 }
 
-/// A client for several equal servers, with certificates that are already read.
+/// Like [`endpoints`], with certificates that are already loaded.
 ///
 /// # Errors
 /// When a URL cannot be used.
@@ -55,14 +55,14 @@ pub fn endpoints_by(urls: &[String], security: &Security) -> Result<Endpoints, E
     Ok(Endpoints::dialling(urls.iter().map(open).collect::<Result<Vec<_>, Error>>()?))
 }
 
-/// How long to wait until a standby coordinator becomes active. The active one may hang.
+/// How long to wait for a standby coordinator to take over, for example because the active one hangs.
 const ACTIVATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-/// Connects to the active one of several coordinators. If none becomes active, the next call fails and says
-/// why. In place of URLs, there may be a directory of `multibeam deploy`.
+/// Connects to whichever coordinator is active. If none becomes active, the client's first request fails and says why.
+/// `urls` may instead name a site, the directory that `multibeam deploy` writes.
 ///
 /// # Errors
 /// When a URL or the certificates cannot be used, or no server answers.
@@ -90,7 +90,7 @@ pub async fn coordinators(
     }
 }
 
-/// What to do about a coordinator that does not answer.
+/// The hint for an unreachable coordinator.
 fn unreachable_hint(status: &Status, plaintext: bool) -> String {
     if is_hostname_mismatch(status) {
         return "issue a certificate for this name with `multibeam pki issue coordinator --host NAME`, or use a name from the current certificate in --endpoint".to_owned();
@@ -99,19 +99,18 @@ fn unreachable_hint(status: &Status, plaintext: bool) -> String {
     format!("is `multibeam coordinator` running there, {mode}?")
 }
 
-/// Whether there was no connection. Errors that a server has sent have no source.
+/// Errors that a server sent have no source, unlike transport errors.
 fn is_connection_error(status: &Status) -> bool {
     status.source().is_some()
 }
 
-/// How often the answer of a standby is retried at once, and without a message.
+/// How often a request that reached a standby is retried immediately and silently.
 const QUIET_RETRIES: usize = 8;
 
-/// Looks for the active coordinator. Gives up after `max_failures` failures, unless one of them is a standby or
-/// hangs.
+/// Finds the active coordinator. Gives up after `max_failures` failures, unless a coordinator is a standby or hangs.
 ///
 /// # Errors
-/// The last answer, when no coordinator is active.
+/// The last error, when no coordinator is active.
 pub(crate) async fn find_active_coordinator(
     endpoints: &Endpoints,
     max_failures: usize,
@@ -120,8 +119,8 @@ pub(crate) async fn find_active_coordinator(
     await_active(endpoints, max_failures, false, notices).await
 }
 
-/// Does the work of [`find_active_coordinator`]. Coordinators that `are_coordinators_in_pods` are also waited for while they
-/// start.
+/// Implements [`find_active_coordinator`]. With `are_coordinators_in_pods`, it also waits for coordinator pods that are still
+/// starting.
 async fn await_active(
     endpoints: &Endpoints,
     max_failures: usize,
@@ -133,7 +132,7 @@ async fn await_active(
     let mut failures = 0;
     let (mut should_wait, mut has_warned) = (false, false);
     loop {
-        // This run does not exist. Only the active coordinator says so.
+        // Ask for a run that does not exist. Only the active coordinator responds with "not found".
         let response = client.clone().status(StatusRequest { run: String::new() }).await;
         let Err(status) = response else { return Ok(()) };
         let is_unresponsive = is_timeout_status(&status);
@@ -147,7 +146,7 @@ async fn await_active(
             if !should_wait || tokio::time::Instant::now() >= deadline {
                 return Err(status);
             }
-            // A Service picks the standby as often as the active one.
+            // A Kubernetes Service routes to the standby as often as to the active coordinator.
             if status.metadata().contains_key(multibeam_proto::STANDBY)
                 && failures < max_failures + QUIET_RETRIES
             {

@@ -1,7 +1,8 @@
-//! The socket of a run in this process. It is open from the claim of the directory to the last write.
+//! The Unix socket through which other commands control a run in this process. The socket is open for as long as this
+//! process holds the lock on the run's directory.
 //!
-//! The control service answers at all times. While the run has a coordinator, new connections go to the server of
-//! that, which has the control service too.
+//! The control service is always available. While the run has a coordinator, new connections go to the coordinator's
+//! server, which includes the control service.
 
 use std::future::{pending, ready};
 use std::io;
@@ -24,7 +25,7 @@ use super::server::spawn_server;
 use crate::run::Control;
 use crate::support::error::{Error, ErrorKind};
 
-/// How long answers that are on their way may take when the socket closes.
+/// How long in-flight responses may take when the socket closes.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Connection = io::Result<UnixStream>;
@@ -86,7 +87,8 @@ impl ControlSocket {
         Ok(Self { service, coordinator, write_requests: Mutex::new(requests), tasks, file })
     }
 
-    /// Gives the coordinator's server all new connections, and the service that it has to include.
+    /// Routes new connections to the coordinator's server. Returns the stream of connections, and the control service
+    /// that the coordinator's server must include.
     pub(super) fn route_to_coordinator(
         &self,
     ) -> (UnboundedReceiver<Connection>, ControlServer<ControlService>) {
@@ -95,13 +97,13 @@ impl ControlSocket {
         (connections, ControlServer::new(self.service.clone()))
     }
 
-    /// Takes new connections again, because the coordinator is about to end.
+    /// Serves new connections here again, because the coordinator is about to shut down.
     pub(super) fn stop_routing_to_coordinator(&self) {
         self.coordinator.send_replace(None);
     }
 
-    /// Does some work, and meanwhile lets `write` answer commands that ask for the run's files. Both run in one task, and
-    /// a write ends with the work. So none can replace what the run writes later.
+    /// Runs `work`, and meanwhile calls `write` whenever a command requests the run's files. Both run in one task, and
+    /// a pending write is dropped when `work` finishes, so it cannot overwrite later output.
     pub(crate) async fn serve_writes_during<T, W>(
         &self,
         work: impl Future<Output = T>,
@@ -113,7 +115,7 @@ impl ControlSocket {
         let serve = async {
             let mut requests = self.write_requests.lock().await;
             while let Some(request) = requests.recv().await {
-                // The command may be gone.
+                // The command may have exited.
                 let _ = request.send(write().await);
             }
             pending().await
@@ -152,7 +154,7 @@ impl control_server::Control for ControlService {
                 }
                 self.spawner.spawn_until_drain("cancel", async { drop(recorded.await) });
             }
-            // The remaining steps have seen the request.
+            // The remaining steps see the request through `Control`.
             Phase::Active(Activity::Finishing(_)) => {}
             Phase::Prepared
             | Phase::Died(_)
@@ -167,7 +169,7 @@ impl control_server::Control for ControlService {
         loop {
             let (request, write_result) = oneshot::channel();
             self.write_requests.send(request).await.map_err(|_| run_ended_error())?;
-            // Without an answer, the run has gone on to its next step.
+            // The request is dropped if the run moves to its next step. Then send it again.
             if let Ok(write_result) = write_result.await {
                 return to_response(write_result);
             }

@@ -1,4 +1,4 @@
-//! The directory of a run in one process.
+//! Creates and removes the directories of local runs, and records their phases.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -14,10 +14,11 @@ use super::disk::FILE_SYSTEM_HINT;
 use crate::results::runs::expected;
 use crate::support::error::{Error, ErrorKind};
 
-/// The mode of the hidden directory, which has the ledger and the output of suite processes.
+/// The mode of a run's hidden directory, which has its database and the output of suite processes.
 const PRIVATE_MODE: u32 = 0o700;
 
-/// The place of a new run. Its id sorts after those of the same second, because ids tell which run is the newest.
+/// Picks the directory for a new run. Its id sorts after existing ids from the same second, because id order determines
+/// the newest run.
 pub(crate) fn for_new_run(results_dir: &Path) -> RunDirectory {
     let entries = fs::read_dir(results_dir).into_iter().flatten().flatten();
     let existing_ids =
@@ -32,10 +33,10 @@ pub(crate) fn for_new_run(results_dir: &Path) -> RunDirectory {
     }
 }
 
-/// Makes the directory of a new run. Its name is the run's id. The run's own name is saved for lists.
+/// Creates the directory of a new run, named after its id. `name` is saved for run lists.
 ///
 /// # Errors
-/// When it cannot be made. Nothing of it is left then.
+/// When the directory cannot be created. Nothing is left behind.
 pub(crate) fn create(results_dir: &Path, name: &str) -> Result<Owner, Error> {
     let directory = for_new_run(results_dir);
     let created = Owner::create(&directory)
@@ -61,7 +62,8 @@ fn lacks_locks(error: &std::io::Error) -> bool {
         || error.raw_os_error() == Some(Errno::ENOLCK as i32)
 }
 
-/// Moves a run to its next phase. On a full disk it still has to clean up, and later counts as having died.
+/// Moves a run to its next phase. A failure is only logged, because a run on a full disk must still clean up. Such a
+/// run is later reported as `died`.
 pub(crate) fn enter_phase(owner: &Owner, phase: Phase) {
     if let Err(error) = owner.enter_phase(phase) {
         tracing::warn!(%error, "cannot store the phase of the run");
@@ -73,12 +75,13 @@ pub(crate) fn retries_dir(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("confirm")
 }
 
-/// Leaves only the record of a run that did not start, with the reason. Without a record, nothing is left.
+/// Adds the reason why a run did not start to its record of expected targets, and deletes its other files. Without such
+/// a record, deletes the directory.
 pub(crate) fn record_failed_start(owner: &Owner, error: &Error) {
     let Ok(Some(record)) = own::read_expected_results(owner.path()) else {
         return remove(owner.directory());
     };
-    // On a full disk, the files that are there still show that the run has no results.
+    // If the disk is full, keep the existing files, which still show that the run has no results.
     if expected::write_record(owner, Some(expected::with_start_failure(record, error))).is_ok() {
         let entries = fs::read_dir(owner.path()).into_iter().flatten().flatten();
         for path in entries.map(|entry| entry.path()).filter(|path| !path.ends_with(EXPECTED_JSON))
@@ -95,12 +98,12 @@ pub(crate) fn remove(directory: &RunDirectory) {
     }
 }
 
-/// Closes the hidden directory of a run of an earlier version to other users.
+/// Makes the hidden directory private, for runs that an earlier version created.
 pub(crate) fn make_private(directory: &RunDirectory) {
     let mode = fs::symlink_metadata(directory.hidden()).ok().filter(fs::Metadata::is_dir);
     if let Some(mode) = mode.map(|meta| meta.permissions().mode()).filter(|mode| mode & 0o077 != 0)
     {
-        // It may be read-only, or somebody else's.
+        // The directory may be read-only, or belong to another user.
         let _ =
             fs::set_permissions(directory.hidden(), Permissions::from_mode(mode & PRIVATE_MODE));
     }

@@ -1,4 +1,5 @@
-//! The disk under the results. A run waits for it however long it stalls, and refuses one that it cannot work on.
+//! Detects stalls of the disk that holds a run's ledger (its database of results). A run waits for a stalled disk until
+//! the user interrupts it.
 
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -11,16 +12,18 @@ use tokio::sync::{oneshot, watch};
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::{Notice, Notices};
 
-/// How often the progress of the ledger is checked. It makes some twice a second, even without requests.
+/// How often the ledger's progress counter is checked. It advances twice a second, even without requests.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How many checks without progress are a stall. Time would also count while the program is suspended.
+/// How many checks without progress count as a stall. Checks are counted instead of elapsed time, so that suspending
+/// the process does not look like a stall.
 const STALL_CHECKS: u32 = 4;
 
-/// The way out if the results are on a file system that lacks something.
+/// The hint for a results directory on an unsuitable file system.
 pub(crate) const FILE_SYSTEM_HINT: &str = "the results need a file system with file locks and Unix sockets: name a local directory with --results, and copy it afterwards";
 
-/// Tells the user when a ledger waits for its disk, from before it is opened until this is dropped.
+/// Tells the user whenever the ledger is waiting for its disk. Start the watch before opening the ledger, and drop the
+/// watch to end it.
 #[derive(Debug)]
 pub(crate) struct DiskWatch {
     ledger: Arc<OnceLock<Handle>>,
@@ -29,7 +32,7 @@ pub(crate) struct DiskWatch {
 }
 
 impl DiskWatch {
-    /// Begins to watch the ledger of the run in a directory.
+    /// Starts watching the ledger of the run in a directory.
     pub(crate) fn start(run_dir: &Path, notices: &Notices) -> Self {
         let (ledger, (stall_sender, is_stalled)) =
             (Arc::new(OnceLock::new()), watch::channel(false));
@@ -62,7 +65,7 @@ impl DiskWatch {
         Self { ledger, is_stalled, _task: task }
     }
 
-    /// Opens the ledger. That has a thread of its own, which the end of the program does not wait for.
+    /// Opens the ledger on a detached thread, so that a stalled disk cannot keep the process from exiting.
     pub(crate) async fn open_ledger(&self, path: &Path) -> Result<Handle, Error> {
         let (path, runtime) = (path.to_owned(), tokio::runtime::Handle::current());
         let (sender, receiver) = oneshot::channel();
@@ -82,12 +85,13 @@ impl DiskWatch {
         Ok(self.ledger.get_or_init(|| ledger).clone())
     }
 
-    /// Whether the ledger waits for its disk.
+    /// A receiver whose value is true while the disk is stalled.
     pub(crate) fn subscribe_to_stalls(&self) -> watch::Receiver<bool> {
         self.is_stalled.clone()
     }
 
-    /// Waits for work that needs the disk. If that stalls after `interrupt` has ended, the work is given up.
+    /// Awaits `work`, which needs the disk. Gives up only when both conditions hold: `interrupt` has resolved, and the
+    /// disk is stalled.
     pub(crate) async fn await_disk_work<T>(
         &self,
         interrupt: impl Future<Output = ()>,

@@ -1,5 +1,5 @@
-//! A run in one process: a coordinator, an aggregator, and workers, which speak gRPC over an in-memory
-//! transport. The code is the same as for separate services.
+//! Runs all services of a run in one process: a coordinator, workers, and an aggregator, which keeps the ledger (the
+//! database of results). They speak gRPC over an in-memory transport, and use the same code as separate services.
 
 use std::time::Duration;
 
@@ -37,21 +37,19 @@ use crate::setup::run_file::kubeconfigs;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
-/// How long the parts may take to shut down.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A run's own coordinator, aggregator, and workers.
 #[derive(Debug)]
 pub(crate) struct EmbeddedServices {
     resources: ServiceResources,
-    /// Clients of the run.
+    /// Clients for the run's coordinator and results.
     pub(crate) client: RunClient,
-    /// The workers of the run.
     pub(crate) workers: Workers,
     coordinator: CoordinatorService,
 }
 
-/// What has to be ended, also if the run does not begin.
+/// Resources that must be shut down, even if the run fails to start.
 #[derive(Debug)]
 struct ServiceResources {
     tasks: TaskGroup,
@@ -60,7 +58,7 @@ struct ServiceResources {
     control: Control,
 }
 
-/// What to run.
+/// Whether to start a new run or resume one.
 #[derive(Clone, Debug)]
 pub(crate) enum StartKind {
     /// A new run.
@@ -75,11 +73,11 @@ pub(crate) enum StartKind {
 // === impl EmbeddedServices ===
 
 impl EmbeddedServices {
-    /// Starts all parts and the run. `history` are the durations of earlier runs. Whatever has to be waited for ends
-    /// when the run is stopped.
+    /// Starts the services and the run. `history` has the durations of earlier runs. Stopping the run interrupts any
+    /// wait.
     ///
     /// # Errors
-    /// When a part cannot start, or the run is refused.
+    /// When a service cannot start, or the run is rejected.
     pub(crate) async fn start(
         start: StartKind,
         claim: &RunClaim,
@@ -116,10 +114,10 @@ impl EmbeddedServices {
         }
     }
 
-    /// Waits for something that needs all parts of the run.
+    /// Awaits `work`, which needs all services of the run.
     ///
     /// # Errors
-    /// When a part fails before that.
+    /// When a service fails first.
     pub(crate) async fn unless_service_fails<T>(
         &self,
         work: impl Future<Output = T>,
@@ -130,7 +128,7 @@ impl EmbeddedServices {
         }
     }
 
-    /// Waits for something that needs the ledger, unless that waits for its disk and the user insists on an end.
+    /// Awaits `work`, which needs the ledger, unless the disk stalls and the user forces an exit.
     pub(crate) async fn await_disk_work<T>(
         &self,
         work: impl Future<Output = T>,
@@ -141,7 +139,7 @@ impl EmbeddedServices {
             .await
     }
 
-    /// Waits until a part fails, and gives the error.
+    /// Waits until a service fails, and returns the error.
     async fn wait_for_failure(&self) -> Error {
         tokio::select! {
             stopped = self.resources.ledger.stopped() => match stopped {
@@ -163,7 +161,7 @@ impl EmbeddedServices {
             .ok()
     }
 
-    /// The reports of each target, as they come.
+    /// A live feed of spec reports for each target.
     pub(crate) fn feeds(&self) -> Vec<Feed> {
         let run = RunId(self.client.run.clone());
         let spec = self.spec();
@@ -184,9 +182,9 @@ impl EmbeddedServices {
     /// Shuts everything down, and removes worker pods. The ledger stays on disk.
     ///
     /// # Errors
-    /// When a part panicked or the ledger could not be closed.
+    /// When a service panicked or the ledger could not be closed.
     pub(crate) async fn shutdown(self, claim: &RunClaim) -> Result<(), Error> {
-        // First, because their workers say goodbye.
+        // Delete the pods first, because their workers still send final messages to the coordinator.
         if let Workers::InPods(pods) = &self.workers {
             pods.remove().await;
         }
@@ -217,7 +215,7 @@ async fn start_services(
         StartKind::New(spec) => (*spec, None, false),
         StartKind::Resume { force } => {
             let known = ledger.record(&RunId(directory.name())).is_some();
-            // A run that was left before it began has only its specification.
+            // A run that was detached before it started has only its saved specification.
             let saved_spec = read_saved_spec(directory).filter(|_| !known);
             let is_new = saved_spec.is_some();
             let spec = saved_spec.map_or_else(|| stored_spec(ledger, directory), Ok)?;
@@ -232,7 +230,7 @@ async fn start_services(
     let (connector, incoming) = memory::duplex();
     let channel = connector.channel();
 
-    // Start the ledger's server first, because the hub calls it at once.
+    // Start the ledger's server first, because the coordinator's `Hub` calls it as soon as it starts.
     let (ledger_connector, ledger_incoming) = memory::duplex();
     let ledger_router = memory::server()
         .layer(roles::aggregator())
@@ -253,7 +251,7 @@ async fn start_services(
     let service = service.with_suites(spec.targets.iter().map(|target| target.suite.clone()));
     let service = service.resume_complete_runs(claim.previous_phase != Phase::Ended);
     let service = match spec.pods {
-        // The lock on `liveness_file` shows that no suite process of an earlier program is left on this host.
+        // The lock on `liveness_file` shows that no suite process from before a resume is left on this host.
         None => service.alone(),
         Some(_) => service,
     };
@@ -324,7 +322,7 @@ async fn start_services(
     let pod_server =
         router.serve_with_incoming_shutdown(pod_connections, spawner.drain().requested());
     spawn_server(spawner, "worker pods", (), pod_server);
-    // They connect before the run is resumed: it waits until their earlier suite processes have ended.
+    // Connect the pods before submitting, because a resume waits until their earlier suite processes have exited.
     let pods =
         WorkerPods::start(&spec, settings, &served, &opener, spawner, interrupted, notices).await?;
     match served.coordinator.submit(request).await {
@@ -337,7 +335,8 @@ async fn start_services(
     }
 }
 
-/// Waits until a moment after a run was stopped. Its log has no end then, so those who follow it are not waited for.
+/// Resolves shortly after shutdown starts, but only for a stopped run. A stopped run's log stream never ends, so
+/// shutdown must not wait for clients that are reading the log.
 async fn stopped_run_deadline(ledger: Handle, run: RunId, drain: multibeam_rt::tasks::Drain) {
     drain.requested().await;
     if ledger.record(&run).is_some_and(|record| record.ended.is_some()) {
@@ -348,7 +347,7 @@ async fn stopped_run_deadline(ledger: Handle, run: RunId, drain: multibeam_rt::t
 }
 
 impl ServiceResources {
-    /// Ends all parts, the ledger last.
+    /// Shuts down all services, the ledger last.
     async fn shutdown(self) -> Result<(), Error> {
         let Self { tasks, ledger, disk, control } = self;
         let ended = async {
@@ -363,7 +362,7 @@ impl ServiceResources {
     }
 }
 
-/// Saves a run that another process is to begin.
+/// Saves the specification of a run that another process will start.
 pub(crate) fn save_spec(
     directory: &RunDirectory,
     spec: &RunSpec,

@@ -1,5 +1,5 @@
-//! Files that the arguments of a suite name, for suites in pods. In a pod such a file has its path on this host below
-//! [`INPUTS`], so the stored arguments also tell a resumed run what to copy.
+//! Collects the files that a suite's arguments name, for copying into worker pods. In a pod, each file is at its host
+//! path below [`INPUTS`], so the stored arguments also tell a resumed run what to copy.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -15,13 +15,13 @@ use crate::support::files::read;
 /// The largest file that is copied into pods.
 const MAX_INPUT_BYTES: usize = 16 << 20;
 
-/// Names a description of a storage driver, which names further files.
+/// The flag for a storage driver manifest, which references further files.
 const DRIVER_FLAG: &str = "storage.testdriver";
 
 /// The contents of files, by their absolute paths on this host.
 pub(super) type InputFiles = BTreeMap<String, Vec<u8>>;
 
-/// Lets the arguments name the copies in pods.
+/// Rewrites file arguments to the paths of their copies in pods.
 pub(crate) fn redirect_file_arguments(suite: &mut SuiteSpec) {
     let base = Path::new(suite.working_dir.as_deref().unwrap_or("."));
     replace_path_arguments(&mut suite.args, base, |_, path| {
@@ -63,7 +63,8 @@ pub(super) fn read_all(spec: &RunSpec) -> Result<InputFiles, Error> {
     Ok(inputs)
 }
 
-/// Replaces the values of `FromFile` in the description of a driver, which is YAML or JSON.
+/// Replaces the `FromFile` paths, which name StorageClass and similar files, in a storage driver manifest. The manifest
+/// is YAML or JSON.
 fn redirect_class_files(text: &str, mut replace: impl FnMut(&str) -> Option<String>) -> String {
     const KEY: &str = "FromFile";
     let mut parts = text.split(KEY);

@@ -1,8 +1,9 @@
-//! What a run on services cannot do. docs/services-limits.md shows this table.
+//! The features that are unavailable for runs on a coordinator service (`--endpoint`). docs/services-limits.md shows
+//! the same table.
 
 use crate::support::error::Error;
 
-/// Something that a user can ask for, and services cannot give.
+/// A feature that services do not support.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ServiceLimitation {
     Plugins,
@@ -25,7 +26,8 @@ pub(crate) enum ServiceLimitation {
 struct Row {
     limitation: ServiceLimitation,
     name: &'static str,
-    /// Otherwise the user is warned, because the same settings may serve runs without services.
+    /// Whether this is an error. Otherwise it is a warning, because the same settings may also be used without
+    /// services.
     is_refused: bool,
     reason: &'static str,
     hint: &'static str,

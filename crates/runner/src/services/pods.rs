@@ -1,5 +1,5 @@
-//! Workers that run as pods of the clusters under test. This program starts them, connects to them through the
-//! API servers, replaces those that are lost, and removes them in the end.
+//! Workers that run as pods in the clusters under test. This process starts them, connects to them through the API
+//! servers, replaces lost ones, and deletes them afterwards.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -31,7 +31,7 @@ use crate::setup::suites::pulls;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, combine_results};
 use crate::support::notice::Notices;
 
-/// How often to check whether serial specs begin while a pod starts.
+/// How often to check, while a pod is starting, whether serial specs are about to run.
 const PHASE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The worker pods of a run.
@@ -44,7 +44,7 @@ pub(crate) struct WorkerPods {
     is_removed: AtomicBool,
 }
 
-/// What the pods of all clusters have in common.
+/// State shared by the worker pods of all clusters.
 #[derive(Debug)]
 struct SharedPodState {
     run: String,
@@ -53,14 +53,14 @@ struct SharedPodState {
     inputs: InputFiles,
     secret: Option<PullSecret>,
     grace: Duration,
-    /// Where something may have been created.
+    /// A client for each cluster in which resources may have been created.
     pod_clients: Mutex<Vec<RunPods>>,
-    /// Whether the pods are being removed, and must not be replaced. Locked while one is created.
+    /// Whether the pods are being removed, and must not be replaced. A read lock is held while a pod is created.
     is_ending: RwLock<bool>,
     notices: Notices,
 }
 
-/// One worker, whichever pod it is in.
+/// One worker, which keeps its identity when its pod is replaced.
 #[derive(Debug)]
 struct PodWorker {
     pod_client: RunPods,
@@ -68,10 +68,11 @@ struct PodWorker {
     shared: Arc<SharedPodState>,
     /// The index of its cluster in the run.
     cluster: ClusterId,
-    /// The name of its pod, and how many it has had.
+    /// The name of the current pod.
     pod: String,
+    /// How many pods this worker has had.
     pod_count: u32,
-    /// Whether the program runs in it.
+    /// Whether the worker binary is running in the pod.
     is_ready: bool,
     run_client: RunClient,
 }
@@ -90,11 +91,11 @@ enum WorkerConnectError {
 // === impl WorkerPods ===
 
 impl WorkerPods {
-    /// Starts the workers of a run, or finds those that an earlier program has left, and connects to them.
-    /// `run_client` is the run. On failure, nothing is left.
+    /// Starts the workers of a run, or adopts the pods that an earlier process left, and connects to them. On failure,
+    /// all created resources are deleted.
     ///
     /// # Errors
-    /// When a target has no cluster in which they start.
+    /// When some target has no cluster in which workers could start.
     pub(super) async fn start(
         spec: &RunSpec,
         settings: &PodSpec,
@@ -144,8 +145,8 @@ impl WorkerPods {
         }
     }
 
-    /// Removes everything that was created for the run, once. Running specs are interrupted, so that they clean up.
-    /// What stays is named.
+    /// Deletes all resources that were created for the run, and warns about leftovers. Running specs are interrupted,
+    /// so that they clean up. Further calls do nothing.
     pub(super) async fn remove(&self) {
         if self.is_removed.load(Ordering::Relaxed) {
             return;
@@ -168,7 +169,7 @@ impl WorkerPods {
                 "{error}; the worker pods in the namespace {namespace} may still be there (hint: `kubectl delete {resources}` removes them)"
             ));
         }
-        // Not before: a worker may need another connection to report what it has interrupted.
+        // Close the connections last: a worker may need to reconnect to report its interrupted specs.
         for connection in &self.connections {
             connection.abort();
             connection.ended().await;
@@ -177,7 +178,8 @@ impl WorkerPods {
     }
 }
 
-/// Starts the workers of all clusters. A run continues without those that fail, if each target has another one.
+/// Starts the workers of all clusters. The run continues without a failed cluster if each target still has a working
+/// one.
 async fn start_in_all_clusters(
     spec: &RunSpec,
     shared: &Arc<SharedPodState>,
@@ -209,7 +211,7 @@ async fn start_in_all_clusters(
         if let Some(pod_client) =
             pod_clients.iter().find(|pod_client| pod_client.name() == cluster.name)
         {
-            // What stays is named when the run ends.
+            // Leftovers are reported when the run ends.
             let _ = pod_client.remove(Duration::ZERO).await;
         }
     }
@@ -256,7 +258,7 @@ async fn start_in_cluster(
                 (existing.name, existing.start)
             }
             existing => {
-                // A pod that is there stays, and gets its Secret if that is missing.
+                // An existing pod is kept, and gets its Secret if that is missing.
                 let pod_count =
                     existing.map_or(1, |existing| existing.start + u32::from(!existing.is_alive));
                 (
@@ -292,7 +294,7 @@ fn classify_pod_error(error: PodError) -> Error {
     Error::from_source(ErrorKind::input_if(matches!(error, PodError::NotPrepared { .. })), error)
 }
 
-/// The arguments of the program in a pod.
+/// The arguments of the `multibeam` binary in a pod.
 fn worker_arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
     let process_count = (cluster.processes != AUTO).then(|| cluster.processes.to_string());
     vec![
@@ -310,7 +312,7 @@ fn worker_arguments(cluster: &ClusterSpec, settings: &PodSpec) -> Vec<String> {
 // === impl PodWorker ===
 
 impl PodWorker {
-    /// Waits until the pod runs, and starts the program in it. Returns the name of its node.
+    /// Waits until the pod is running, and starts the worker binary in it. Returns the name of its node.
     async fn prepare(&self, on_progress: impl FnMut(&str)) -> Result<String, PodError> {
         let node = self.pod_client.wait_until_running(&self.pod, on_progress).await?;
         let SharedPodState { binary, inputs, .. } = &*self.shared;
@@ -318,8 +320,8 @@ impl PodWorker {
         Ok(node)
     }
 
-    /// Waits until a new pod runs. One that does not start, or not before the serial specs, is deleted: those of
-    /// the scheduler wait for every pending pod, and fail.
+    /// Waits until a new pod is running. It is deleted if it fails to start, or is still pending when serial specs
+    /// start: Kubernetes' scheduler specs wait for every pending pod, and would fail.
     async fn await_start_or_delete(&self) -> Result<(), WorkerConnectError> {
         let serial_specs_start = async {
             loop {
@@ -376,7 +378,7 @@ impl Open for PodWorker {
     type Io = DuplexStream;
     type Error = WorkerConnectError;
 
-    /// Connects to the worker. If its pod is gone, it gets another one first.
+    /// Connects to the worker. If its pod has ended or was deleted, replaces the pod first.
     async fn open(&mut self) -> Result<DuplexStream, WorkerConnectError> {
         let progress = self.pod_client.pod_state(&self.pod).await.map_err(PodError::from)?;
         if let Progress::Over(reason) = progress
@@ -387,7 +389,7 @@ impl Open for PodWorker {
                 return Err(WorkerConnectError::ReplacementDeferred(reason));
             }
             tracing::warn!(pod = self.pod, why = reason, "replacing a worker pod");
-            // Its namespace may be gone as well, if nobody was connected for long.
+            // The namespace may have been deleted too, after a long time without a connection.
             self.pod_client.prepare().await?;
             let pod = self.pod_client.create(&self.worker, self.pod_count + 1).await;
             self.pod = pod.map_err(PodError::from)?;
@@ -403,8 +405,8 @@ impl Open for PodWorker {
     }
 }
 
-/// Whether a lost worker may get a new pod. A pod that is starting disturbs serial specs that look at the whole
-/// cluster. Without any worker there are none.
+/// Whether a lost worker may get a new pod. A starting pod disturbs serial specs that inspect the whole cluster. If no
+/// worker is left, no spec is running, so the first worker may be replaced.
 fn may_replace(number: u32, has_other_workers: bool, is_serial_phase: bool) -> bool {
     !is_serial_phase || (!has_other_workers && number == 1)
 }

@@ -1,4 +1,4 @@
-//! Which role may call what, and how long a call may take.
+//! Authorization rules (which role may call which RPC) and deadlines for the gRPC services.
 
 use multibeam_rt::access::RequireRole;
 use multibeam_rt::deadline::Deadlines;
@@ -36,7 +36,8 @@ pub(super) fn control_socket() -> RequireRole {
     coordinator().allow("/multibeam.control.v1.Control", &[Role::User])
 }
 
-/// The rules of the server for workers in pods, which has what a worker needs of both services.
+/// The rules of the server for workers in pods, which offers the worker RPCs of both the coordinator and the
+/// aggregator.
 pub fn pods() -> RequireRole {
     let calls = [
         format!("{COORDINATOR}/Work"),

@@ -1,5 +1,5 @@
-//! The secrets of a run are stored encrypted, because its ledger lies among its results, which people pass on.
-//! The key stays with the user, outside of all results.
+//! Encrypts the secrets of a run, because its settings are stored with its results, which users share. The key is
+//! stored per user, outside all results.
 
 use std::fs::{self, DirBuilder};
 use std::io::{self, Read as _, Write as _};
@@ -18,17 +18,17 @@ use crate::support::notice::Notices;
 /// The length of the key in bytes.
 const KEY_BYTES: usize = 32;
 
-/// A run as it is stored: with its secrets encrypted. The key is made when it is first needed.
+/// Returns `spec` with its secrets encrypted for storage. The key is generated on first use.
 pub(crate) fn encrypt_secrets(spec: &RunSpec, notices: &Notices) -> RunSpec {
     encrypted_with(spec, || load_or_create_key(notices))
 }
 
-/// A text as it is stored if any part of it may be a secret.
+/// Encrypts a text that may contain a secret.
 pub(crate) fn encrypt_text(text: &str, notices: &Notices) -> String {
     load_or_create_key(notices).encrypt(text)
 }
 
-/// The text that [`encrypt_text`] was given.
+/// Decrypts the output of [`encrypt_text`].
 ///
 /// # Errors
 /// When this user has another key, or none.
@@ -61,10 +61,10 @@ fn key_file_for_hints() -> PathBuf {
     key_file().unwrap_or_else(|_| "$XDG_STATE_HOME/multibeam/key".into())
 }
 
-/// A stored run with its secrets. Without their key, variables are taken from this program's environment.
+/// Decrypts the secrets of a stored run. Without the key, secret variables are taken from this process's environment.
 ///
 /// # Errors
-/// When a secret can be had in neither way.
+/// When a secret is available from neither source.
 pub(crate) fn decrypt_secrets(spec: &RunSpec) -> Result<RunSpec, Error> {
     decrypted_with(spec, existing_key().as_ref(), |name| std::env::var(name).ok()).map_err(
         |missing| {
@@ -96,7 +96,7 @@ fn decrypted_with(
     let (mut spec, mut missing) = (spec.clone(), Vec::new());
     for target in &mut spec.targets {
         target.suite.replace_secrets(|name, value| {
-            // Earlier versions stored secrets as they are.
+            // Earlier versions stored secrets unencrypted.
             let Some(ciphertext) = value.strip_prefix(ENCRYPTED) else { return value.to_owned() };
             key.and_then(|key| key.decrypt(ciphertext)).or_else(|| variable(name)).unwrap_or_else(
                 || {
@@ -147,7 +147,7 @@ impl Key {
             let mut temp_file = tempfile::NamedTempFile::new_in(directory)?;
             temp_file.write_all(&Self::random().0)?;
             temp_file.as_file().sync_all()?;
-            // If another run was faster, its key counts.
+            // If another run created the file first, its key is used.
             let _ = temp_file.persist_noclobber(file);
         }
         Self::read(file)

@@ -1,4 +1,4 @@
-//! Clients of the program that serves a run: a coordinator service, or `multibeam run`.
+//! gRPC clients for the process that serves a run: a coordinator service, or `multibeam run`.
 
 use multibeam_proto::MAX_MESSAGE_BYTES;
 use multibeam_proto::aggregator::v1::RunState;
@@ -17,20 +17,20 @@ use crate::support::error::Error;
 use crate::support::location::Tls;
 use crate::support::notice::Notices;
 
-/// The id of a run, with gRPC clients of the coordinator that has it.
+/// The id of a run, with gRPC clients for its coordinator.
 #[derive(Clone, Debug)]
 pub struct RunClient {
     /// The id of the run.
     pub run: String,
-    /// The coordinator.
+    /// The client for the coordinator API.
     pub coordinator: CoordinatorClient<Endpoints>,
-    /// The files made from the ledger.
+    /// The client for the run's result files.
     pub results: ResultsClient<Endpoints>,
     /// The connections to all coordinators.
     pub endpoints: Endpoints,
 }
 
-/// The name in which this process cancels runs.
+/// The user name that is recorded when this process cancels a run.
 #[doc(hidden)]
 #[must_use]
 pub fn user_name() -> String {
@@ -40,7 +40,7 @@ pub fn user_name() -> String {
 // === impl RunClient ===
 
 impl RunClient {
-    /// Clients over connections to a program that serves both the coordinator and the results.
+    /// Creates clients on `channel`, whose server must offer both the coordinator and the results API.
     pub fn over(channel: Endpoints, run: String) -> Self {
         Self {
             run,
@@ -53,8 +53,8 @@ impl RunClient {
         }
     }
 
-    /// Connects to coordinator services. The beginning of an id is enough. Without one, it is the
-    /// newest run; with `unfinished_only`, the newest one that has not ended.
+    /// Connects to coordinator services. `run` is an id or an id prefix. It defaults to the newest run, or with
+    /// `unfinished_only` to the newest one that has not ended.
     ///
     /// # Errors
     /// When no coordinator can be reached, or there is no such run.
@@ -88,10 +88,12 @@ impl RunClient {
         Err(Error::input(format!("this coordinator has no {description}")))
     }
 
-    /// The id that begins with `self.run`. If there is none, the next call says why.
+    /// Expands the id prefix in `self.run`. A prefix that matches no run is returned unchanged, so the next request
+    /// reports the error.
     async fn expand_id(&mut self) -> Result<String, Error> {
         let prefix = self.run.clone();
-        // A coordinator knows its recent runs even while no aggregator answers.
+        // Try `Status` first, because a coordinator knows its recent runs even while the database of runs is
+        // unavailable.
         if self.coordinator.status(StatusRequest { run: prefix.clone() }).await.is_ok() {
             return Ok(prefix);
         }
@@ -101,7 +103,7 @@ impl RunClient {
         if runs.contains(&prefix) {
             return Ok(prefix);
         }
-        // The id of tries begins with that of their run, which is the oldest one or has expired.
+        // Ignore retry runs: their ids start with the original run's id, which is listed first or has expired.
         while let Some(last) = runs.last()
             && self
                 .original_run_id(last)
@@ -116,7 +118,8 @@ impl RunClient {
         Ok(runs.pop().unwrap_or(prefix))
     }
 
-    /// The run whose failed specs a run only tries again. Such tries are meant only by their id.
+    /// If `run` only retries the failed specs of another run, returns that run's id. Retry runs must be selected
+    /// explicitly by id.
     async fn original_run_id(&self, run: &str) -> Option<String> {
         RunRequest::fetch(&self.with_run(run.to_owned())).await.ok()??.tries_of
     }
@@ -126,7 +129,7 @@ impl RunClient {
         Self { run, ..self.clone() }
     }
 
-    /// Whether it is a coordinator service. Then another coordinator may take over.
+    /// Whether the server is a coordinator service, in which case another coordinator may take over.
     pub fn is_service(&self) -> bool {
         !self.endpoints.current().is_empty()
     }
@@ -139,7 +142,7 @@ impl RunClient {
         self.cancel_as(user_name(), force).await
     }
 
-    /// Cancels the run in the name of `requester`, whom the results then name.
+    /// Cancels the run on behalf of `requester`, who is named in the results.
     ///
     /// # Errors
     /// When the coordinator refuses, or does not answer.

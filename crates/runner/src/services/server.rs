@@ -9,13 +9,13 @@ use tokio::net::TcpListener;
 
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// The host's name, for people.
+/// The host name, for display.
 pub fn host_name() -> String {
     nix::unistd::gethostname()
         .map_or_else(|_| "localhost".to_owned(), |name| name.to_string_lossy().into_owned())
 }
 
-/// The URL of a server of this program, for people.
+/// The URL of a server in this process, for display.
 pub fn url(address: SocketAddr, security: &Security) -> String {
     let scheme = if security.credentials().is_some() { "https" } else { "http" };
     if address.ip().is_unspecified() {
@@ -24,10 +24,10 @@ pub fn url(address: SocketAddr, security: &Security) -> String {
     format!("{scheme}://{address}")
 }
 
-/// Listens on an address, and gives the real one: the system picks a port for 0.
+/// Listens on an address, and also returns the bound address, which differs for port 0.
 ///
 /// # Errors
-/// When the address cannot be used, or only with TLS.
+/// When the address cannot be bound, or requires TLS.
 pub async fn listen(
     address: SocketAddr,
     security: &Security,
@@ -41,8 +41,8 @@ pub async fn listen(
     Ok((security.incoming(listener), bound))
 }
 
-/// Runs a server to its end. `guard` is dropped then, such as the cutter, which closes the connections that are
-/// left.
+/// Spawns a task that runs a server. `guard` is dropped when the server exits, for example to close its remaining
+/// connections.
 pub fn spawn_server(
     spawner: &Spawner,
     name: &'static str,

@@ -1,5 +1,5 @@
-//! A directory of `multibeam deploy` as an endpoint. Its coordinators are reached through the API
-//! server of their cluster, with the certificate in the directory.
+//! Connects to deployed coordinators when `--endpoint` names a site: the directory of manifests and certificates that
+//! `multibeam deploy` writes. The coordinators are reached through their cluster's API server.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -15,13 +15,13 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::read_text;
 use crate::support::location::Tls;
 
-/// The file that marks such a directory, and says where its services run.
+/// The file that marks a site directory, and says where its services run.
 pub const ENDPOINT_FILE: &str = "endpoint.yaml";
 
-/// The folder with the certificates.
+/// The subdirectory with the certificates.
 pub const PKI_DIR: &str = "pki";
 
-/// The name in the certificate that is used unless another one is given.
+/// The user name in the default client certificate.
 pub const DEFAULT_USER: &str = "default";
 
 /// The name in the coordinators' certificate.
@@ -32,7 +32,7 @@ const COORDINATOR_LABELS: &str =
     "app.kubernetes.io/name=coordinator,app.kubernetes.io/part-of=multibeam";
 const COORDINATOR_PORT: u16 = 7400;
 
-/// What to do if the pods are there, but none answers.
+/// The hint for coordinator pods that exist but do not respond.
 pub(super) const UNRESPONSIVE_HINT: &str =
     "`kubectl get pods` in their namespace shows whether they run";
 
@@ -45,13 +45,13 @@ struct EndpointFile {
     context: Option<String>,
 }
 
-/// The directory that an endpoint names, if it is not made of URLs.
+/// The site directory that `--endpoint` names; `None` if it names URLs.
 pub(crate) fn directory_from_endpoint(urls: &[String]) -> Option<&Path> {
     let [endpoint] = urls else { return None };
     Some(Path::new(endpoint)).filter(|path| !endpoint.contains("://") && path.is_dir())
 }
 
-/// A client for the coordinators. Each of its connections looks for the active one.
+/// A client for the coordinators. Each new connection looks for the active coordinator.
 pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, Error> {
     let file = site_dir.join(ENDPOINT_FILE);
     let text = read_text(&file).map_err(|error| {
@@ -87,7 +87,7 @@ pub(super) async fn endpoints(site_dir: &Path, tls: &Tls) -> Result<Endpoints, E
             stream.ok_or_else(|| io::Error::other("no coordinator pod is running"))
         }
     });
-    // What is cached of the runs goes by this name.
+    // This name is also the key for cached run results.
     let name = std::path::absolute(site_dir).or_fail(ErrorKind::Environment)?;
     Ok(Endpoints::dialling([(name.display().to_string(), dial)]))
 }

@@ -1,4 +1,5 @@
-//! The workers of a run in one process: starting them on this host, and stopping them wherever they are.
+//! Manages the workers that `multibeam run` starts itself. Starts local workers, and stops both local workers and
+//! worker pods.
 
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
@@ -79,7 +80,7 @@ pub(super) fn start_workers(
             let (stop_request, drain) = (stop.subscribe(), spawner.drain());
             let name = format!("worker {} {number}", cluster.name);
             tasks.push(spawner.spawn(name, async move {
-                // When the program ends, nothing is waited for.
+                // When the process exits, the worker does not wait for cleanup.
                 let force_exit = || drain.clone().requested();
                 let shutdown = || {
                     let (mut stop_request, exiting) = (stop_request.clone(), force_exit());
@@ -136,8 +137,8 @@ fn absolute(path: PathBuf) -> PathBuf {
     std::path::absolute(&path).unwrap_or(path)
 }
 
-/// Waits until all suite processes from an earlier start of this run are gone, and locks the file for the new
-/// ones. The lock belongs to the open file, which every guard inherits.
+/// Waits until all suite processes from an earlier start of this run have exited, and locks the file for the new ones.
+/// Each suite process has a guard process that inherits the open file, and so holds the lock until it exits.
 pub(super) async fn lock_liveness_file(path: &Path, notices: &Notices) -> Result<Arc<File>, Error> {
     let to_error = |error: std::io::Error| {
         Error::environment(format!("cannot lock {}", path.display())).caused_by(error)
@@ -146,7 +147,8 @@ pub(super) async fn lock_liveness_file(path: &Path, notices: &Notices) -> Result
     let open = || File::options().create(true).read(true).append(true).open(path).map_err(to_error);
     let exclusive_lock = open()?;
     let mut is_announced = false;
-    // This is short: guards notice when their worker is gone, at the latest when its lease ends.
+    // The wait is short: a guard notices that its worker has exited, at the latest when the worker's heartbeat lease
+    // expires.
     loop {
         match exclusive_lock.try_lock() {
             Ok(()) => break,

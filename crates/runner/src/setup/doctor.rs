@@ -1,4 +1,6 @@
-//! Whether clusters are ready for a suite: judged from their API servers, and optionally with pods.
+//! `multibeam doctor`: checks whether clusters are ready for a suite, through their API servers and optionally with
+//! test pods. The pods pull the suite's images, or run the *probe*, which tests networking, DNS, admission, and
+//! controllers.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -32,10 +34,10 @@ use crate::setup::suites::required::release_too_old_finding;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
-/// A probe waits for its namespace to go until this long after its beginning, and no longer than [`NAMESPACE_DELETION_TIMEOUT`].
+/// The time budget for a whole probe. It limits only the final wait for the probe's namespace to be deleted.
 const TOTAL_PROBE_TIME: Duration = Duration::from_secs(53);
 
-/// How long to wait until a probe's namespace is gone. Kubernetes begins to remove it after 5 s.
+/// The longest wait for a probe's namespace to be deleted. Kubernetes starts deleting it after 5 s.
 const NAMESPACE_DELETION_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// The state of `multibeam doctor`: clusters that were diagnosed, and can next be tested with pods.
@@ -43,9 +45,9 @@ const NAMESPACE_DELETION_TIMEOUT: Duration = Duration::from_secs(12);
 pub struct Examination {
     run_file: Option<LoadedRunFile>,
     release: Option<String>,
-    /// Each cluster with its connection, if it has answered.
+    /// Each cluster's connection, if it is reachable, and its findings.
     diagnosed: Vec<(Option<Cluster>, ClusterCheckReport)>,
-    /// What each cluster is to be used for.
+    /// The requirements that each cluster is checked against.
     requirements: Vec<RunRequirements>,
 }
 
@@ -56,28 +58,28 @@ pub struct ClusterCheckReport {
     pub name: String,
     /// The URL of the cluster's API server.
     pub server: Option<String>,
-    /// What was found, or why nothing was seen.
+    /// The diagnosis, or why the cluster could not be checked.
     pub outcome: Result<Diagnosis, Error>,
-    /// Images that nodes did not get.
+    /// Images that nodes failed to pull.
     pub unpulled: Vec<PullFailure>,
-    /// What its probe has seen, if there was one.
+    /// The probe's observations, if it ran.
     pub probed: Option<Observations>,
 }
 
-/// What pods are asked to try.
+/// Options for the checks that start pods.
 #[derive(Clone, Debug)]
 pub struct Pods {
     /// Whether every node pulls the images.
     pub pull: bool,
     /// Whether each cluster is probed.
     pub probe: bool,
-    /// The images. Without any, those of the suites.
+    /// The images to use. If empty, the suites' images are used.
     pub images: Vec<String>,
     /// A mirror, archive, or directory with the suites.
     pub registry: Option<String>,
 }
 
-/// What pods will try, from [`Examination::plan`].
+/// The planned pod checks, from [`Examination::plan`].
 #[derive(Debug)]
 pub struct PodCheckPlan {
     clusters: Vec<ClusterPodChecks>,
@@ -86,7 +88,7 @@ pub struct PodCheckPlan {
 
 #[derive(Debug)]
 struct ClusterPodChecks {
-    /// The images for every node.
+    /// The images to pull on every node.
     images: Vec<String>,
     probe: Option<ProbeSettings>,
 }
@@ -94,8 +96,8 @@ struct ClusterPodChecks {
 // === impl Examination ===
 
 impl Examination {
-    /// Looks at clusters, and changes nothing in them. With a run file, they are its clusters in its order. `release`
-    /// is that of the suite, in place of what the run file says.
+    /// Diagnoses clusters without changing them. With a run file, `clusters` must be its clusters, in order. `release`
+    /// overrides the suite release in the run file.
     pub async fn diagnose(
         clusters: Vec<Access>,
         run_file: Option<LoadedRunFile>,
@@ -117,7 +119,7 @@ impl Examination {
         Self { run_file, release, diagnosed, requirements }
     }
 
-    /// Waits for the clusters that may still be starting, as a run would, and looks at them again.
+    /// Waits for the clusters that may still be starting, as a run would, and diagnoses them again.
     async fn await_starting_clusters(&mut self, notices: &Notices) {
         let run_file = self.run_file.as_ref();
         let clusters = (0..).zip(&mut self.diagnosed).zip(&self.requirements);
@@ -145,7 +147,7 @@ impl Examination {
     /// Waits for clusters that may still be starting, and finds the images for each. That may download suites.
     ///
     /// # Errors
-    /// When a suite or the logins for its images cannot be had, or there is no image for the probe.
+    /// When a suite or its registry credentials are unavailable, or there is no image for the probe.
     pub async fn plan(&mut self, pods: Pods, notices: &Notices) -> Result<PodCheckPlan, Error> {
         self.await_starting_clusters(notices).await;
         let Self { run_file, release, diagnosed, .. } = self;
@@ -154,7 +156,7 @@ impl Examination {
         let images = if pods.images.is_empty() {
             let versions = diagnosed.iter().map(|(cluster, report)| async {
                 let git_version = &report.outcome.as_ref().ok()?.facts.git_version;
-                // The facts lack the emulated release.
+                // Ask the cluster again, because the diagnosis does not say which release its API server emulates.
                 Some(
                     cluster
                         .as_ref()?
@@ -200,8 +202,8 @@ impl Examination {
         Ok(PodCheckPlan { clusters, settings })
     }
 
-    /// Tries all clusters at once. When `stopped` becomes true, it removes the pods and ends. Gives whether all was
-    /// tried.
+    /// Runs the pod checks on all clusters concurrently. When `stopped` becomes true, deletes the pods and returns
+    /// early. Returns whether all checks ran.
     ///
     /// # Errors
     /// When a cluster refuses the pods.
@@ -232,20 +234,20 @@ impl Examination {
         Ok(results.or_fail(ErrorKind::Environment)?.into_iter().all(|is_complete| is_complete))
     }
 
-    /// The clusters that have answered.
+    /// The reachable clusters.
     #[must_use]
     pub fn reached(&self) -> Vec<&Cluster> {
         self.diagnosed.iter().filter_map(|(cluster, _)| cluster.as_ref()).collect()
     }
 
-    /// What was found in each cluster.
+    /// Returns the findings for each cluster.
     #[must_use]
     pub fn finish(self) -> Vec<ClusterCheckReport> {
         self.diagnosed.into_iter().map(|(_, report)| report).collect()
     }
 }
 
-/// What each cluster is to be used for.
+/// The suite release of each cluster, and whether it must be certifiable.
 async fn cluster_requirements(
     release_override: Option<String>,
     run_file: Option<&LoadedRunFile>,
@@ -267,7 +269,7 @@ async fn cluster_requirements(
     requirements.collect()
 }
 
-/// The DNS domain of a cluster, if it is not the usual one. The diagnosis then says that the suite has to be told.
+/// The cluster's DNS domain, if it is not the default. Also adds a warning that the suite needs `--dns-domain`.
 async fn custom_dns_domain(cluster: &Cluster, diagnosis: &mut Diagnosis) -> Option<String> {
     let default_domain = dns_domain(None);
     let domain = cluster_domain(cluster, diagnosis.facts.usable_nodes.first()?).await;
@@ -282,7 +284,7 @@ async fn custom_dns_domain(cluster: &Cluster, diagnosis: &mut Diagnosis) -> Opti
     Some(domain)
 }
 
-/// What this host lacks for the suite of a cluster.
+/// Findings about prerequisites of a cluster's suite that are missing on this host.
 fn host_findings(
     run_file: Option<&LoadedRunFile>,
     cluster: u32,
@@ -325,7 +327,8 @@ async fn check_cluster(
     (cluster, ClusterCheckReport { name, server, outcome, unpulled: Vec::new(), probed: None })
 }
 
-/// Pulls images in one cluster, and then probes it. Gives whether all was tried.
+/// Pulls images in one cluster, and then probes its network and its features. Inconclusive checks are repeated past the
+/// normal deadline, in overtime. Returns whether all checks ran.
 async fn run_pod_checks(
     cluster: &Cluster,
     report: &mut ClusterCheckReport,

@@ -1,4 +1,4 @@
-//! Reading a run file: from its path to a run that can start, with all findings about it.
+//! Reads and validates a run file, and turns it into a run specification.
 
 #[doc(hidden)]
 pub mod cell;

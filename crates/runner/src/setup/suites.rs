@@ -1,4 +1,4 @@
-//! Suites: which one the user wants, where it comes from, and which specs and images it has.
+//! Selects and fetches test suites, and lists their specs and images.
 
 pub mod arguments;
 pub mod cache;

@@ -2,10 +2,10 @@
 
 use std::io;
 
-/// Runs a future to its end.
+/// Runs a future to completion on a new single-threaded runtime.
 ///
 /// # Errors
-/// When the runtime cannot be made.
+/// When the runtime cannot be created.
 pub fn block_on<T>(future: impl Future<Output = T>) -> io::Result<T> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     Ok(runtime.block_on(future))

@@ -1,17 +1,17 @@
-//! The time of day.
+//! The current wall-clock time and date.
 
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::Timestamp;
 
-/// Now, by the clock that events use.
+/// The current time, from the clock that timestamps events.
 #[must_use]
 pub fn now() -> Timestamp {
     Timestamp(multibeam_rt::clock::wall_ns())
 }
 
-/// Now, in the form that result files use.
+/// The current time as a Go time, which result files use.
 pub(crate) fn now_as_go_time() -> GoTime {
     GoTime::from_unix_nanos(now().0)
 }

@@ -1,4 +1,4 @@
-//! Why something failed, in words for the user.
+//! The crate's error type, with messages and hints for the user.
 
 use std::error::Error as StdError;
 use std::panic::AssertUnwindSafe;
@@ -17,26 +17,26 @@ use tonic::{Code, Status};
 
 pub use crate::compat::support_error_names::*;
 
-/// Something failed. It is shown as one line with its causes; [`Error::hints`] say what to do.
-/// [`source`](StdError::source) gives the underlying error, for callers that need its type.
+/// An error for the user. It is displayed as one line with its causes, and [`Error::hints`] say what to do.
+/// [`source`](StdError::source) returns the underlying error, for callers that need its type.
 #[derive(Debug)]
 pub struct Error(Box<Inner>);
 
-/// Whose fault an error is: the input's, the environment's, or nobody's.
+/// The cause of an error: invalid input, the environment, or an interruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ErrorKind {
     /// The input is wrong, and nothing was started.
     Input,
     /// A disk, a network, or a cluster failed.
     Environment,
-    /// The run was stopped or left.
+    /// The run was stopped, or the caller stopped following it.
     Interrupted,
 }
 
-/// Mistakes in what the user wrote, or warnings about it.
+/// Errors and warnings about the user's files or flags.
 #[derive(Debug)]
 pub struct Findings {
-    /// The findings that have no place in a file.
+    /// The findings that have no position in a file.
     pub unplaced: Vec<(Severity, String)>,
     /// The findings in a file, each with its line.
     pub in_file: Option<Diagnostics>,
@@ -46,7 +46,7 @@ pub struct Findings {
 struct Inner {
     kind: ErrorKind,
     message: String,
-    /// Nothing changes the source, so it does not keep an `Error` from being unwind safe.
+    /// The source is never mutated, so it is unwind safe.
     source: Option<AssertUnwindSafe<Box<dyn StdError + Send + Sync>>>,
     context: Option<String>,
     hints: Vec<String>,
@@ -90,12 +90,12 @@ impl Error {
         }))
     }
 
-    /// The input is wrong.
+    /// An error for invalid input.
     pub fn input(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Input, message)
     }
 
-    /// A disk, a network, or a cluster failed.
+    /// An error for a failure of a disk, a network, or a cluster.
     pub fn environment(message: impl Into<String>) -> Self {
         Self::new(ErrorKind::Environment, message)
     }
@@ -145,7 +145,7 @@ impl Error {
         self
     }
 
-    /// Whose fault an error is: the input's, the environment's, or nobody's.
+    /// Whether the error is due to invalid input, the environment, or an interruption.
     #[must_use]
     pub fn kind(&self) -> ErrorKind {
         self.0.kind
@@ -169,7 +169,7 @@ impl Error {
         &self.0.hints
     }
 
-    /// The mistakes in what the user wrote, if that is what is wrong. The message has them without colours.
+    /// The findings about the user's input, if they caused this error. The message includes them without colors.
     #[must_use]
     pub fn findings(&self) -> Option<&Findings> {
         self.0.findings.as_ref()
@@ -181,7 +181,8 @@ impl Error {
         &self.0.later
     }
 
-    /// Whether the error came as a [`Notice::Failure`](crate::Notice::Failure) before, so that it need not be shown again.
+    /// Whether the error was already sent as a [`Notice::Failure`](crate::Notice::Failure), and need not be shown
+    /// again.
     #[must_use]
     pub fn is_announced(&self) -> bool {
         self.0.is_announced
@@ -282,13 +283,13 @@ impl From<StoreError> for Error {
 // === impl ErrorKind ===
 
 impl ErrorKind {
-    /// Wrong input, or else the environment.
+    /// [`Self::Input`] if `is_input`, or else [`Self::Environment`].
     #[must_use]
     pub fn input_if(is_input: bool) -> Self {
         if is_input { Self::Input } else { Self::Environment }
     }
 
-    /// Classifies a failure to make a directory. If there is a file in its place, the user gave the wrong path.
+    /// Classifies a failure to create a directory. If a file is in the way, the user gave the wrong path.
     #[must_use]
     pub fn of_directory(error: &io::Error) -> Self {
         use io::ErrorKind::{AlreadyExists, NotADirectory};
@@ -341,7 +342,7 @@ impl<T, E: StdError + Send + Sync + 'static> OrFailWithSource<T> for Result<T, E
     }
 }
 
-/// The result of some work and of what had to follow it in any case. No error is dropped.
+/// Combines the results of some work and of its cleanup, without dropping either error.
 ///
 /// # Errors
 /// When either has failed. If both have, the second error follows the first.

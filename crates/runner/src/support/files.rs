@@ -13,14 +13,14 @@ use multibeam_results::ExportError;
 pub use crate::compat::support_files_names::*;
 use crate::support::error::{Error, ErrorKind, with_causes};
 
-/// The most bytes that are read of a hand-written file, such as a list of images.
+/// The size limit in bytes for a hand-written file, such as a list of images.
 pub const MAX_TEXT: usize = 4 << 20;
 
 /// The former name of [`MAX_TEXT`].
 #[deprecated(note = "use `MAX_TEXT`")]
 pub const MOST_TEXT: usize = MAX_TEXT;
 
-/// How many links may lead to a file, as in Linux.
+/// How many symlinks are followed, as in Linux.
 const MAX_LINKS: usize = 40;
 
 /// A file cannot be written.
@@ -29,7 +29,7 @@ const MAX_LINKS: usize = 40;
 pub struct WriteError {
     /// The file.
     pub path: PathBuf,
-    /// What the system says.
+    /// The underlying I/O error.
     #[source]
     pub source: io::Error,
 }
@@ -40,7 +40,7 @@ impl From<WriteError> for Error {
     }
 }
 
-/// Reads up to one byte more than `max_bytes`, for callers that refuse this much in their own words.
+/// Reads up to `max_bytes + 1` bytes, so that the caller can detect oversized input and report it itself.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -48,10 +48,10 @@ pub fn read_start(input: impl Read, max_bytes: usize) -> io::Result<Vec<u8>> {
     read_head(input, max_bytes as u64 + 1)
 }
 
-/// Reads a file, a pipe, or a device with at most `max_bytes` bytes.
+/// Reads a file, a pipe, or a device of at most `max_bytes`.
 ///
 /// # Errors
-/// When it cannot be read, or has more.
+/// When it cannot be read, or is too large.
 pub fn read(path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
     read_at_most(File::open(path)?, max_bytes as u64)?.ok_or_else(|| {
         let message = format!("expected at most {} MiB, found more", max_bytes.div_ceil(1 << 20));
@@ -59,7 +59,7 @@ pub fn read(path: &Path, max_bytes: usize) -> io::Result<Vec<u8>> {
     })
 }
 
-/// Reads a text that a person has saved, in UTF-8 or UTF-16, with or without a byte order mark.
+/// Reads a hand-written text file in UTF-8 or UTF-16, with or without a byte order mark.
 ///
 /// # Errors
 /// When it cannot be read, is too large, or has another encoding.
@@ -71,11 +71,11 @@ pub fn read_text(path: &Path) -> Result<String, Error> {
     })
 }
 
-/// Passes each file of a tar archive to `visit`, until that fails. No name leads out of the archive. Returns whether it
-/// is an archive; `display_name` is its name in messages.
+/// Passes each file of a tar archive to `visit`, until that fails. File names cannot escape the archive's root. Returns
+/// whether the input is an archive; `display_name` names it in messages.
 ///
 /// # Errors
-/// When it is damaged or too large, or `visit` fails.
+/// When the archive is damaged or too large, or `visit` fails.
 pub fn each_in_archive(
     archive: impl Read,
     display_name: &str,
@@ -99,7 +99,7 @@ pub fn create_with_parents(path: &Path) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| File::create(path))
 }
 
-/// Writes a file [beside its place](write_beside).
+/// Writes a file [atomically](write_atomically).
 ///
 /// # Errors
 /// When it cannot be written.
@@ -107,7 +107,7 @@ pub fn write_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
     write_file_with(path, |out| out.write_all(bytes))
 }
 
-/// Lets `write` fill a file [beside its place](write_beside). An error names the file.
+/// Writes a file [atomically](write_atomically) through `write`. An error names the file.
 pub(crate) fn write_file_with(
     path: &Path,
     write: impl FnOnce(&mut BufWriter<File>) -> io::Result<()>,
@@ -120,7 +120,7 @@ pub(crate) fn write_json(path: &Path, value: &impl serde::Serialize) -> Result<(
     write_file_with(path, |out| Ok(serde_json::to_writer(out, value)?))
 }
 
-/// Writes a large file [beside its place](write_beside), and creates the directories above it.
+/// Writes a large file [atomically](write_atomically), and creates its parent directories.
 ///
 /// # Errors
 /// When it cannot be written, or `write` fails.
@@ -140,13 +140,13 @@ pub fn write_creating_dirs(
 /// Writes a file that must not exist yet.
 ///
 /// # Errors
-/// When it exists, or cannot be written. Then no part of it stays.
+/// When the file exists, or cannot be written. A partial file is deleted.
 pub fn write_new(path: &Path, bytes: &[u8]) -> io::Result<()> {
     File::create_new(path)?.write_all(bytes).inspect_err(|_| drop(fs::remove_file(path)))
 }
 
-/// Writes a file under another name, and renames it when it is complete. So readers find the earlier file or the new
-/// one, also on a full disk. Links and permissions stay. Pipes and devices are written directly.
+/// Writes a temporary file, and renames it when it is complete, so that readers see either the old or the new file,
+/// even on a full disk. Symlinks and permissions are preserved. Pipes and devices are written directly.
 ///
 /// # Errors
 /// When it cannot be written, or `write` fails.
@@ -159,21 +159,21 @@ pub(crate) fn write_atomically(
         write(&mut out).and_then(|()| out.flush())
     };
     let Some(destination) = resolve_regular_file(path) else { return fill(File::create(path)?) };
-    // A file that may not be written is not replaced either.
+    // A read-only file is not replaced.
     let existing = match File::options().write(true).open(&destination) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
         existing => Some(existing?),
     };
     let mut pending = match AtomicFile::unique(&destination).begin() {
         Ok(pending) => pending,
-        // The directory belongs to somebody else, and only this file is ours.
+        // The file is writable, but its directory is not.
         Err(error) if existing.is_some() && error.kind() != io::ErrorKind::StorageFull => {
             return overwrite_in_place(&destination, fill);
         }
         Err(error) => return Err(error),
     };
     if let Some(existing) = existing.and_then(|file| file.metadata().ok()) {
-        // Not every user and file system can do this.
+        // Best effort: not every user and file system can preserve the owner and mode.
         let _ = fchown(&pending.file, Some(existing.uid()), Some(existing.gid()));
         let _ = pending.file.set_permissions(Permissions::from_mode(existing.mode() & 0o777));
     }
@@ -186,16 +186,16 @@ pub(crate) fn write_atomically(
     })
 }
 
-/// Overwrites a file. If that fails, it is empty.
+/// Overwrites a file. On failure, the file is left empty.
 fn overwrite_in_place(path: &Path, fill: impl FnOnce(File) -> io::Result<()>) -> io::Result<()> {
     fill(File::create(path)?).inspect_err(|_| drop(File::create(path)))
 }
 
-/// The file that a path leads to, unless it is no ordinary file.
+/// Follows symlinks to a regular or missing file. `None` for anything else, such as a pipe or a device.
 pub(crate) fn resolve_regular_file(path: &Path) -> Option<PathBuf> {
     let mut path = std::path::absolute(path).ok()?;
     for _ in 0..MAX_LINKS {
-        // /dev/stdout and /dev/fd lead there. Their files are open already, under whatever name.
+        // /dev/stdout and /dev/fd lead to /proc. Such files are already open, and must not be replaced.
         let directory =
             fs::canonicalize(path.parent()?).ok().filter(|dir| !dir.starts_with("/proc"))?;
         match fs::read_link(&path) {
@@ -216,7 +216,7 @@ pub fn write_error(path: &Path, source: io::Error) -> Error {
     WriteError { path: path.to_owned(), source }.into()
 }
 
-/// Makes a temporary directory that only this user can read.
+/// Creates a temporary directory that only this user can read.
 #[doc(hidden)]
 pub fn private_temp_dir(parent: &Path) -> Result<tempfile::TempDir, Error> {
     let private = std::os::unix::fs::PermissionsExt::from_mode(0o700);
@@ -224,7 +224,7 @@ pub fn private_temp_dir(parent: &Path) -> Result<tempfile::TempDir, Error> {
     created.map_err(|error| write_error(parent, error))
 }
 
-/// Copies a file [beside its place](write_beside), and creates the directories above it.
+/// Copies a file [atomically](write_atomically), and creates the destination's parent directories.
 pub(crate) fn copy_file(from: &Path, to: &Path) -> Result<(), Error> {
     fs::create_dir_all(to.parent().unwrap_or(to))
         .and_then(|()| write_atomically(to, |out| io::copy(&mut File::open(from)?, out).map(drop)))

@@ -1,10 +1,10 @@
-//! Where runs are: in a results directory, or on a coordinator service.
+//! Where runs execute and are stored: in a local results directory, or on a coordinator service.
 
 use std::path::{Path, PathBuf};
 
 use multibeam_runfile::DEFAULT_RESULTS_DIR;
 
-/// Where runs are. By default they run in this process.
+/// Where runs execute and are stored. By default they run in this process.
 #[derive(Clone, Debug, Default)]
 pub struct Location {
     /// The directory for results. Without one it is `results.dir` of the run file, or else `./results`.
@@ -18,13 +18,13 @@ pub struct Location {
 /// Certificates in PEM files, as `multibeam pki` generates them.
 #[derive(Clone, Debug, Default)]
 pub struct Tls {
-    /// The certificate of the authority.
+    /// The CA certificate.
     pub ca: Option<PathBuf>,
     /// The certificate of this user or service.
     pub cert: Option<PathBuf>,
     /// The private key of `cert`.
     pub key: Option<PathBuf>,
-    /// Whether to do without TLS, which works on loopback addresses only.
+    /// Whether to disable TLS, which is allowed only on loopback addresses.
     pub plaintext: bool,
 }
 

@@ -1,4 +1,4 @@
-//! What the user should know while something is done. This crate prints nothing: the front end decides what to show.
+//! Progress messages and warnings for the user. This crate prints nothing: the caller decides what to show.
 
 use std::fmt::{self, Display};
 use std::sync::Arc;
@@ -14,45 +14,45 @@ const PROGRESS_DELAY: Duration = Duration::from_millis(800);
 /// How often progress is reported.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Something for the user. Texts may repeat what a server or a suite has said, control characters included.
+/// A message for the user. Texts may quote a server or a suite, including control characters.
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum Notice<'a> {
-    /// What is being done, or was done.
+    /// A status message about current or finished work.
     Info(&'a str),
     /// Something that the user should know.
     Note(&'a str),
-    /// Something is probably not as the user wants it.
+    /// A warning about a likely problem.
     Warning(&'a str),
-    /// The beginning or the end of slow work, for front ends that cannot show its progress.
+    /// The start or the end of slow work, for callers that cannot show live progress.
     Step(&'a str),
-    /// How far slow work is. This replaces the last one.
+    /// The progress of slow work. It replaces the previous progress message.
     Progress(&'a str),
     /// The slow work is over.
     ProgressEnded,
     /// Warnings about a file that the user wrote.
     Findings(&'a Findings),
-    /// What is wrong with clusters before a certified run, by their names.
+    /// Problems found before a certified run, by cluster name.
     Clusters(Vec<(String, Diagnosis)>),
-    /// An error that the work goes on after, or that is followed by a clean-up that may take long.
+    /// An error that is reported early, because the work continues or a slow cleanup follows.
     Failure(&'a Error),
     /// The work waits for a disk that does not respond.
     Stall(&'a str),
 }
 
-/// Takes notices. By default they are dropped.
+/// A receiver of notices. The default discards them.
 #[derive(Clone)]
 pub struct Notices(Arc<dyn Fn(Notice<'_>) + Send + Sync>);
 
 // === impl Notices ===
 
 impl Notices {
-    /// Gives each notice to a function, at once and on whichever thread does the work.
+    /// Calls `callback` with each notice, immediately and on the thread that does the work.
     pub fn new(callback: impl Fn(Notice<'_>) + Send + Sync + 'static) -> Self {
         Self(Arc::new(callback))
     }
 
-    /// Passes a notice to the front end.
+    /// Passes a notice to the callback.
     pub fn send(&self, notice: Notice<'_>) {
         self.0(notice);
     }
@@ -77,7 +77,7 @@ impl Notices {
         self.send(Notice::Step(&text.to_string()));
     }
 
-    /// Sends a [`Notice::Failure`], unless that was done before, and gives the error back.
+    /// Sends a [`Notice::Failure`], unless the error was already announced, and returns the error.
     #[must_use]
     pub fn announce(&self, error: Error) -> Error {
         if !error.is_announced() {
@@ -86,7 +86,7 @@ impl Notices {
         error.mark_announced()
     }
 
-    /// Waits for some work. If it is slow, its progress says what it is and how long it has taken.
+    /// Awaits `work`. If it is slow, sends progress messages with `activity` and the elapsed time.
     pub async fn while_waiting<T>(&self, activity: &str, work: impl Future<Output = T>) -> T {
         let (started, mut ticks) = (Instant::now(), tokio::time::interval(PROGRESS_INTERVAL));
         tokio::pin!(work);

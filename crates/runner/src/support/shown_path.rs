@@ -1,9 +1,9 @@
-//! Paths in messages.
+//! Formats paths for messages.
 
 use std::borrow::Cow;
 use std::path::{Component, Path};
 
-/// A path as it is shown: one with `..` is resolved if the file exists.
+/// Formats a path for display. A path with `..` is canonicalized if it exists.
 pub fn shown_path(path: &str) -> Cow<'_, str> {
     let has_parent_dir = Path::new(path).components().any(|part| part == Component::ParentDir);
     match std::fs::canonicalize(path) {

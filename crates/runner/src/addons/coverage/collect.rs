@@ -1,4 +1,4 @@
-//! Adds the requests of a run to the database of API coverage.
+//! Adds the API requests in a run's audit logs to the API coverage database.
 
 use std::collections::BTreeMap;
 use std::io::BufReader;
@@ -23,8 +23,8 @@ use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _, with_causes};
 use crate::support::notice::Notices;
 
-/// Collects the coverage of a run whose files were just written to `directory`, if its run file asked for it. Doing so
-/// again only adds what is new. A failure is announced, and does not change how the run ended.
+/// Collects the coverage of a run whose results were just written to `directory`, if its run file enables coverage. A
+/// repeated call adds only new requests. A failure is reported as a notice, and does not change the run's outcome.
 pub fn collect(directory: &Path, notices: &Notices) {
     let Some(sources) = AuditSources::load(directory) else { return };
     let Some(run_results) = RunResults::of(directory) else { return };
@@ -61,7 +61,7 @@ fn add_to_store(
         }
         let import = import.inspect(|import| warn_about_unreadable_input(import, notices));
         let reason = match (import, store.scope(None, Some(&log.run))) {
-            // Once it is counted, a log may be removed.
+            // The log may have been deleted after an earlier call imported it.
             (Ok(_) | Err(StoreError::Read { .. } | StoreError::Empty(_)), Ok(scope)) => {
                 releases.push(scope.release);
                 continue;
@@ -99,14 +99,14 @@ format!("{} (hint: `{retry_command}` tries again)", with_causes(&error))
     Ok(())
 }
 
-/// The release of the suite that ran on a cluster. It is used if the audit log names none.
+/// The release of the suite that ran on a cluster: the fallback for an audit log that names no release.
 fn release_of_suite(run_results: &RunResults, cluster: &String) -> Option<Minor> {
     let mut targets =
         run_results.summary.targets.iter().filter(|target| target.clusters.contains(cluster));
     targets.find_map(|target| Minor::parse(target.suite.as_ref()?.version.as_ref()?))
 }
 
-/// The schedule of each cluster that had a session.
+/// For each cluster that had a session (one parallel execution of the suite), which spec ran when and in which process.
 fn schedules_by_cluster(run_results: &RunResults) -> Result<BTreeMap<String, Schedule>, Error> {
     let summary = &run_results.summary;
     let period =
@@ -136,7 +136,8 @@ fn schedules_by_cluster(run_results: &RunResults) -> Result<BTreeMap<String, Sch
     Ok(schedules)
 }
 
-/// For each spec report of a target, when and in which process it ran, if it did. Reports do not know their session.
+/// Reads when and in which process each spec of a target ran; `None` for a spec that did not run. The session number is
+/// left at 0, because Ginkgo's reports do not contain it.
 fn read_spec_executions(
     run_results: &RunResults,
     target: &TargetJson,
@@ -154,7 +155,7 @@ fn spec_execution(report: SpecSummary) -> Option<SpecExecution> {
     if report.is_unselected() || report.start_time.is_zero() || report.end_time.is_zero() {
         return None;
     }
-    // As Kubernetes' framework joins them for the user agent.
+    // Kubernetes' e2e framework joins the texts in the same way for the user agent.
     let text = format!("{} {}", report.container_texts.join(" "), report.leaf_text);
     Some(SpecExecution {
         spec: report.is_spec().then(|| text.trim().to_owned()),

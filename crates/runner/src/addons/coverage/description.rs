@@ -1,4 +1,4 @@
-//! OpenAPI descriptions: from files, and from clusters whose release is not built in.
+//! Loads OpenAPI descriptions from files, or from clusters whose Kubernetes release has no built-in description.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,19 +17,19 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files;
 use crate::support::notice::Notices;
 
-/// The largest description. That of Kubernetes has 5 MB, and thousands of custom resources make it ten times as large.
+/// Kubernetes' own description is 5 MB, and thousands of custom resources make it ten times as large.
 const MAX_DESCRIPTION_BYTES: usize = 128 << 20;
 
-/// How long a cluster may take to tell its release.
+/// How long a cluster may take to report its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a cluster may take to send its OpenAPI description.
 const OPENAPI_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Reads a description.
+/// Reads an OpenAPI description from a file.
 ///
 /// # Errors
-/// When it cannot be read, or is none.
+/// When the file cannot be read or parsed.
 pub fn read(file: &Path) -> Result<Description, Error> {
     let bytes = files::read(file, MAX_DESCRIPTION_BYTES)
         .map_err(|error| files::read_error(ErrorKind::Input, file, error))?;
@@ -37,7 +37,7 @@ pub fn read(file: &Path) -> Result<Description, Error> {
     parsed.map_err(|error| error.within(format!("in {}", file.display())))
 }
 
-/// The descriptions of the releases that are not built in, from the clusters whose kubeconfigs are on this host.
+/// Fetches the descriptions of releases that are not built in, from the clusters whose kubeconfigs are on this host.
 pub(super) async fn fetch_missing_descriptions(
     spec: &RunSpec,
     notices: &Notices,
@@ -79,7 +79,7 @@ async fn fetch_openapi(kubectl: &str, cluster: &ClusterSpec) -> Option<Vec<u8>> 
     command.args(["get", "--raw", "/openapi/v2"]);
     command.arg(format!("--kubeconfig={}", cluster.kubeconfig.as_ref()?));
     command.args(cluster.context.iter().map(|context| format!("--context={context}")));
-    // What kubectl says about a failed login may contain a secret.
+    // Stderr is discarded, because kubectl's message about a failed login may contain a secret.
     command.stdin(Stdio::null()).stderr(Stdio::null()).stdout(Stdio::piped());
     let mut child = command.kill_on_drop(true).spawn().ok()?;
     let mut bytes = Vec::new();

@@ -1,5 +1,5 @@
-//! Where the audit events of a run's clusters come from. This is saved in the run's directory, for whichever program
-//! sees its end.
+//! The source of each cluster's audit events: a log file or a webhook. The sources are saved in the run's directory,
+//! because another process may collect the coverage when the run finishes.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -18,13 +18,14 @@ use crate::support::error::Error;
 use crate::support::files::{MAX_TEXT, read, write_error, write_file, write_json};
 use crate::support::notice::Notices;
 
-/// The folder for coverage data in a run's directory. Runs of services have no `.multibeam` to put it into.
+/// The subdirectory of a run for coverage data. It is outside `.multibeam`, because a run on a coordinator service has
+/// no `.multibeam` directory.
 const COVERAGE_DIR: &str = ".coverage";
 
 /// The file in [`COVERAGE_DIR`] that stores the [`AuditSources`].
 const SOURCES_FILE: &str = "sources.json";
 
-/// The suffix of OpenAPI descriptions in [`COVERAGE_DIR`]. Their names begin with the release.
+/// The suffix of OpenAPI descriptions in [`COVERAGE_DIR`]. Their names start with the release.
 const OPENAPI_SUFFIX: &str = ".openapi.json";
 
 /// Where the audit events of a run's clusters come from.
@@ -32,15 +33,16 @@ const OPENAPI_SUFFIX: &str = ".openapi.json";
 pub(crate) struct AuditSources {
     /// The address of the webhook; `None` for files.
     pub(super) listen: Option<SocketAddr>,
-    /// By cluster: the path of its log, or the one that it posts to.
+    /// By cluster name: the path of its audit log, or the URL path that it posts to.
     pub(super) paths: BTreeMap<String, String>,
-    /// The descriptions of releases that are not built in, until they are saved.
+    /// The OpenAPI descriptions of Kubernetes releases that are not built in. They are saved as separate files.
     #[serde(skip)]
     descriptions: BTreeMap<Minor, Vec<u8>>,
 }
 
 impl AuditSources {
-    /// Checks the sources of a new run. `is_attached` says whether a program on this host waits for its end.
+    /// Resolves and checks the sources of a new run. A webhook requires `is_attached`, which means that a process on
+    /// this host waits for the run to finish.
     ///
     /// # Errors
     /// When the webhook could not listen.
@@ -91,7 +93,7 @@ impl AuditSources {
         .ok()
     }
 
-    /// The descriptions that were saved in the directory of a run.
+    /// The OpenAPI descriptions that were saved in the directory of a run.
     pub(super) fn saved_descriptions(run_dir: &Path) -> impl Iterator<Item = (Minor, PathBuf)> {
         fs::read_dir(run_dir.join(COVERAGE_DIR)).into_iter().flatten().flatten().filter_map(
             |file| {
@@ -102,7 +104,7 @@ impl AuditSources {
         )
     }
 
-    /// The log of one of the clusters. What the webhook gets is kept in the directory of the run.
+    /// The path of a cluster's audit log. Events that the webhook receives are stored in the run's directory.
     pub(super) fn log_path(&self, run_dir: &Path, cluster: &str) -> PathBuf {
         match self.listen {
             Some(_) => run_dir.join(COVERAGE_DIR).join(format!("{cluster}.jsonl")),

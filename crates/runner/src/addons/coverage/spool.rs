@@ -1,5 +1,5 @@
-//! The webhook that takes audit events during a run. It writes them to files, which outlast it. They are counted at
-//! the end, when it is known which spec ran when.
+//! Receives audit events through a webhook during a run, and spools them to files. They are counted after the run, when
+//! it is known which spec ran when.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -17,20 +17,19 @@ use super::sources::AuditSources;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// API servers send a list when it has this many events, unless they are told otherwise. After a shorter one, they hold
-/// no events back.
+/// By default, API servers send a batch when it has this many events. A shorter batch means that their buffer is empty.
 const FULL_BATCH_SIZE: usize = 400;
 
-/// How long to wait for the last events. By default, API servers send what they have every 30 seconds.
+/// How long to wait for the last events. By default, API servers flush their buffer every 30 seconds.
 const LAST_BATCH_TIMEOUT: Duration = Duration::from_secs(35);
 
-/// A list that comes so soon after the end of a run may have been made before it.
+/// A batch that arrives within this time after the end of a run may have been sent during the run.
 const MAX_TRANSIT_TIME: Duration = Duration::from_secs(1);
 
-/// When each cluster last sent all that it had.
+/// When each cluster last flushed its buffer of audit events.
 type FlushTimes = BTreeMap<String, Instant>;
 
-/// Listens until it is dropped, if the run has a webhook.
+/// The webhook listener of a run, which stops when dropped. It does nothing if the run uses no webhook.
 #[derive(Debug, Default)]
 pub(crate) struct AuditSpool {
     flush_times: Option<watch::Receiver<FlushTimes>>,
@@ -38,10 +37,10 @@ pub(crate) struct AuditSpool {
 }
 
 impl AuditSpool {
-    /// Begins to listen for the run in a directory.
+    /// Starts listening, if the run in `run_dir` uses a webhook.
     ///
     /// # Errors
-    /// When its address cannot be used.
+    /// When the webhook's address cannot be bound.
     pub(crate) async fn start(run_dir: &Path, notices: &Notices) -> Result<Self, Error> {
         let mut spool = Self::default();
         if let Some(sources) = AuditSources::load(run_dir)
@@ -116,7 +115,7 @@ async fn write_deliveries(
 
 async fn append(path: &Path, lines: &str) -> io::Result<()> {
     let mut file = tokio::fs::File::options().create(true).append(true).open(path).await?;
-    // An earlier program may have been killed in the middle of a line.
+    // An earlier process may have been killed in the middle of a line.
     file.write_all(format!("\n{lines}").as_bytes()).await?;
     file.flush().await
 }

@@ -10,7 +10,7 @@ use crate::support::notice::Notices;
 /// The name of the database in the results directory.
 pub const STORE: &str = "coverage.db";
 
-/// Says which lines and files could not be read.
+/// Warns about the audit log lines and files that could not be read.
 pub fn warn_about_unreadable_input(import: &ImportSummary, notices: &Notices) {
     for (path, line, problem) in &import.lines {
         notices.warn(format_args!("{}: line {line}: {problem}", path.display()));
@@ -34,7 +34,7 @@ pub fn warn_about_unreadable_input(import: &ImportSummary, notices: &Notices) {
     }
 }
 
-/// As [`count`], for the numbers of the database.
+/// Formats a number with a singular or plural noun, such as `2 lines`.
 pub fn count_of(number: u64, singular: &str) -> String {
     count(usize::try_from(number).unwrap_or(usize::MAX), singular)
 }

@@ -1,4 +1,4 @@
-//! Runs one plugin on one cluster: its pods, their results and logs, and its verdict.
+//! Runs one Sonobuoy plugin on one cluster: starts its pods, fetches their results and logs, and decides its verdict.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,29 +24,29 @@ use super::unpack::unpack_plugin_results;
 use crate::support::error::with_causes;
 use crate::support::notice::Notices;
 
-/// The shortest pause between two looks at a pod, and what each pod of the plugin adds to it.
+/// The interval for polling a pod is this base plus an increment for each pod of the plugin.
 const BASE_POLL_INTERVAL: Duration = Duration::from_millis(200);
 const POLL_INTERVAL_PER_POD: Duration = Duration::from_millis(50);
 
 /// How many pods send their files at once.
 const MAX_CONCURRENT_TRANSFERS: usize = 8;
 
-/// How long it may take to get the files of a pod that is given up.
+/// The time limit for fetching the partial results of a failed pod.
 const SALVAGE_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
-/// How often progress is shown, and after how long a silent plugin is first named. That time then doubles.
+/// The minimum time between progress messages.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+/// When the user is first reminded of a plugin that reports no progress. The delay then doubles.
 const FIRST_REMINDER_DELAY: Duration = Duration::from_secs(60);
 
 /// The grace period of a pod that has nothing left to do. Many plugins sleep, and ignore signals.
 const FINISHED_POD_GRACE: Duration = Duration::from_secs(1);
 
-/// A plugin on a cluster.
+/// One execution of a plugin on a cluster.
 pub(super) struct PluginRun<'a> {
     pub(super) plan: &'a PluginPlan,
     pub(super) plugin: &'a Plugin,
     pub(super) deployment: PluginDeployment,
-    /// The directory of its target.
     pub(super) target_dir: PathBuf,
     /// The names of the target and the plugin, for messages.
     pub(super) title: String,
@@ -54,7 +54,7 @@ pub(super) struct PluginRun<'a> {
 }
 
 impl PluginRun<'_> {
-    /// The plugin's pods: those of an earlier try that have results, and those that it needs now.
+    /// Lists the plugin's pods. A DaemonSet plugin has one for each eligible node and for each node in `earlier_pods`.
     pub(super) async fn pods(
         &self,
         earlier_pods: &[PodJson],
@@ -68,7 +68,7 @@ impl PluginRun<'_> {
                 .into_iter()
                 .filter(|node| is_plain_name(node))
                 .collect();
-            // A node that has left since then must not go unnoticed.
+            // A node that has left the cluster since the earlier attempt must still be reported.
             nodes.extend(earlier_pods.iter().map(|pod| pod.node.clone()));
         }
         let pod = |node: String| PodJson { pod: self.pod(&node).name, node, error: None };
@@ -189,7 +189,7 @@ impl PluginRun<'_> {
             drop(permit);
             let Err(failure) = result else {
                 let _ = fs::remove_dir_all(self.node_dir(PARTIAL, node));
-                // What stays is named when the plugin has ended.
+                // A pod that cannot be deleted is reported when the plugin finishes.
                 let _ = pod.remove(FINISHED_POD_GRACE).await;
                 return Ok(());
             };
@@ -250,14 +250,14 @@ impl PluginRun<'_> {
     }
 }
 
-/// Tells the user what a pod does, but not too often.
+/// Reports a pod's progress to the user, with rate limiting.
 struct ProgressReporter<'a> {
     title: &'a str,
     time_limit: Duration,
     notices: &'a Notices,
     started: Instant,
     last_status: Option<PluginPodEvent>,
-    /// The last progress that was shown, and how long after the start anything was.
+    /// The last progress text that was shown, and the time from the start to the last progress message or reminder.
     last_message: (String, Duration),
     has_warned: bool,
 }

@@ -1,20 +1,20 @@
-//! The plugins that a front end asks for.
+//! Options for Sonobuoy plugins, from the command line or a library caller.
 
 use std::fmt;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
 
-/// Plugins for a run, and settings that also apply to those of its run file.
+/// Additional plugins for a run, and settings for all plugins, including those in the run file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plugins {
-    /// Definitions, or directories with definitions that end in `.yaml`.
+    /// Plugin definition files, or directories with such files named `*.yaml`.
     pub paths: Vec<PathBuf>,
     /// Variables for the plugins' containers.
     pub env: Vec<PluginVariable>,
     /// How long each plugin may take.
     pub timeout: Option<Duration>,
-    /// An image with busybox, for the container that hands over the results.
+    /// An image with busybox, for the sidecar container that delivers the results.
     pub sidecar_image: Option<String>,
 }
 

@@ -1,4 +1,5 @@
-//! Which plugins run on which clusters. This is saved with the run, so that it can be resumed without its files.
+//! Plans which Sonobuoy plugins run on which clusters. The plan is saved with the run, so resuming does not need the
+//! plugins' definition files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,7 +19,7 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, read_error, read_text, write_json};
 use crate::support::notice::Notices;
 
-/// The file in the hidden directory of a run, its version, and its largest size.
+/// The name of the saved plan in the run's hidden directory.
 const PLAN_FILE: &str = "plugins.json";
 const PLAN_FORMAT: u32 = 1;
 const MAX_PLAN_BYTES: usize = 256 << 20;
@@ -26,15 +27,14 @@ const MAX_PLAN_BYTES: usize = 256 << 20;
 /// How long a plugin may take by default, as in Sonobuoy.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(6 * 60 * 60);
 
-/// The most plugins of a run.
 const MAX_PLUGINS: usize = 100;
 
 /// The plugins of a run.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct PluginPlan {
-    /// Whether a suite runs before them.
+    /// Whether a suite runs before the plugins.
     pub(crate) has_suite: bool,
-    /// How many pods a plugin gets on a node, if they are lost.
+    /// The maximum number of attempts for each node. Only lost pods are retried.
     pub(super) attempts: u32,
     /// How long a plugin that is interrupted may take to clean up.
     pub(super) grace: Duration,
@@ -42,13 +42,14 @@ pub(crate) struct PluginPlan {
     pub(super) targets: Vec<TargetPlugins>,
 }
 
+/// The plugins of one target, a group of equivalent clusters that share one set of results.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct TargetPlugins {
     pub(super) name: String,
     pub(super) dir: String,
     /// The target's clusters that have a kubeconfig.
     pub(super) clusters: Vec<ClusterSpec>,
-    /// The suite's list of registries, which says where its busybox is.
+    /// The suite's registry list, which determines the busybox image.
     pub(super) repo_list: Option<String>,
     pub(super) docker_config: Option<String>,
     /// The plugins, in the order in which they run.
@@ -64,7 +65,7 @@ pub(super) struct Plugin {
     pub(super) sidecar_image: Option<String>,
 }
 
-/// A plan on disk. Definitions and variables may have secrets.
+/// A plan as stored on disk. It is encrypted, because definitions and variables may contain secrets.
 #[derive(Serialize, Deserialize)]
 struct EncryptedPlan {
     format: u32,
@@ -85,10 +86,10 @@ impl PluginPlan {
         self.targets.iter().flat_map(|target| &target.plugins).map(Plugin::redactor)
     }
 
-    /// Reads the plugins of a run `file`, and those that are `options` besides. `None` without any.
+    /// Reads the plugins of a run `file` and the additional ones in `options`. Returns `None` if there are none.
     ///
     /// # Errors
-    /// When one cannot be read, or cannot run.
+    /// When a plugin cannot be read, or cannot run.
     pub(crate) fn read(
         spec: &RunSpec,
         file: Option<&LoadedRunFile>,
@@ -200,10 +201,10 @@ impl PluginPlan {
     }
 }
 
-/// Reads the plugins of a run file, as a run would.
+/// Validates the plugins of a run file by reading them as a run would.
 ///
 /// # Errors
-/// When one cannot be read, or cannot run.
+/// When a plugin cannot be read, or cannot run.
 pub fn check(file: &LoadedRunFile, notices: &Notices) -> Result<(), Error> {
     PluginPlan::read(&file.run, Some(file), &Plugins::default(), notices).map(drop)
 }
@@ -213,7 +214,7 @@ pub(crate) fn plugin_plan_path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join(PLAN_FILE)
 }
 
-/// A file, or the definitions in a directory.
+/// Returns `path` if it is a file, or the YAML files in it if it is a directory.
 fn definition_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
     if path.to_string_lossy().contains("://") && !path.exists() {
         return Err(Error::input("expected a file or a directory as a plugin, got a URL")

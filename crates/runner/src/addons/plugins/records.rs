@@ -1,4 +1,4 @@
-//! The `plugin.json` of each plugin.
+//! Reads and writes `plugin.json`, which records the state and verdict of a plugin.
 
 use std::fs;
 use std::path::Path;
@@ -10,7 +10,7 @@ use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, PluginJson};
 use crate::results::runs::checksums::verify_plugin_checksums;
 use crate::support::files::{WriteError, write_atomically};
 
-/// Writes the summary of a plugin below the directory of its target.
+/// Writes a plugin's record below `target_dir`.
 pub(super) fn write_plugin_record(
     target_dir: &Path,
     record: &PluginJson,
@@ -23,7 +23,7 @@ pub(super) fn write_plugin_record(
     write_result.map_err(|source| WriteError { path, source })
 }
 
-/// The plugins of all targets of the run in a directory. One that is damaged or lost has not ended.
+/// Reads the plugin records of all targets of a run. A damaged or missing record counts as an unfinished plugin.
 pub(crate) fn read_all(summary: &RunJson, directory: &Path) -> Vec<PluginJson> {
     let per_target = summary.targets.iter().map(|target| records(&directory.join(&target.dir)));
     let plugins =

@@ -27,18 +27,19 @@ use crate::support::clock::now_as_go_time;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// The plugins of a run that this program has claimed.
+/// The plugin stage of a run that this process owns.
 #[derive(Debug)]
 pub(crate) struct PluginStage {
     plan: PluginPlan,
+    /// This process's exclusive right to write to the run's directory.
     owner: Owner,
 }
 
-/// Waits until another program has finished the plugins of a run. Returns `suite_status`, the last status of the suite,
-/// with the verdict of the whole run.
+/// Waits until another process has finished the plugins of a run. Returns `suite_status` with the verdict of the whole
+/// run.
 ///
 /// # Errors
-/// When its summary cannot be read.
+/// When the run's summary cannot be read.
 #[deprecated(note = "use `Outcome::conclusion`")]
 pub async fn last_status(
     directory: &RunDirectory,
@@ -52,7 +53,7 @@ pub async fn last_status(
     Ok(RunStatus { verdict: verdict.or(Some(Verdict::Incomplete)), ..suite_status })
 }
 
-/// Saves the plugins of a new run in its directory. From then on, the run has not ended before they have.
+/// Saves the plugin plan in a new run's directory. The run then counts as unfinished until all plugins have finished.
 pub(crate) fn save_plugin_plan(
     plan: Option<&PluginPlan>,
     spec: &RunSpec,
@@ -80,7 +81,7 @@ pub(crate) fn save_plugin_plan(
     if plan.has_suite {
         return Ok(());
     }
-    // Without a suite there is no ledger from which `run.json` could be made.
+    // `run.json` is normally generated from the suite's results, so a run without a suite gets it here.
     let targets = spec.targets.iter().zip(&plan.targets).map(|(target, planned)| TargetJson {
         name: target.name.clone(),
         dir: target.dir_name.clone(),
@@ -105,8 +106,8 @@ impl PluginStage {
         Ok(plan.map(|plan| Self { plan, owner: owner.clone() }))
     }
 
-    /// The summary of the run, if its plugins come next; `None` if its suite has to run first. `previous_phase` is the
-    /// phase in which this process has found the run.
+    /// Returns the run's summary if its plugins come next, or `None` if its suite must run first. `previous_phase` is
+    /// the phase that the run was in before this process took over.
     ///
     /// # Errors
     /// When the run has no suite, and all its plugins have their results.
@@ -131,7 +132,7 @@ impl PluginStage {
         }
         let suite_is_complete = worst(summary.targets.iter().map(|target| target.verdict))
             .is_some_and(|verdict| matches!(verdict, Verdict::Passed | Verdict::Failed));
-        // A suite that is incomplete must not go on beside the pods of plugins.
+        // An incomplete suite must not resume while plugin pods are running.
         let has_pods = plugins.iter().any(|plugin| plugin.state == State::Running);
         let plugins_are_next = !self.plan.has_suite
             || has_pods
@@ -139,8 +140,8 @@ impl PluginStage {
         Ok(plugins_are_next.then_some(summary))
     }
 
-    /// Runs the plugins that do not have all of their results, until they have ended or `stopped` is ready. None runs
-    /// after a suite that was stopped or cancelled. Returns the run's status and summary, including the plugins.
+    /// Runs the plugins with incomplete results, until they finish or `stopped` resolves. No plugin runs after a
+    /// stopped or cancelled suite. Returns the run's status and summary, including the plugins.
     pub(crate) async fn run(
         &self,
         (status, mut summary): (RunStatus, RunJson),
@@ -163,7 +164,7 @@ impl PluginStage {
         Ok((status, RunResults { directory: path, summary }.with_plugins().summary))
     }
 
-    /// Lets the plugins that lack results wait for another try. Those with running pods go on as they are.
+    /// Queues the plugins with incomplete results for another attempt. Plugins with running pods are left unchanged.
     fn reset_unfinished(&self) -> Result<(), Error> {
         for target in &self.plan.targets {
             let target = self.owner.path().join(&target.dir);
@@ -177,7 +178,7 @@ impl PluginStage {
         Ok(())
     }
 
-    /// Runs the plugins of all targets at once. When `stopped` is ready, they remove their pods and end.
+    /// Runs the plugins of all targets concurrently. When `stopped` resolves, they delete their pods and finish.
     async fn run_targets(
         &self,
         run: &str,

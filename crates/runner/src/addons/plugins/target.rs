@@ -1,4 +1,5 @@
-//! Runs the plugins of one target: on one of its clusters, which is reserved meanwhile, and in their order.
+//! Runs the Sonobuoy plugins of one target (a group of equivalent clusters) in order, on one of its clusters. While
+//! they run, this process holds the cluster's run lock, a Lease that keeps other runs off the cluster.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -25,32 +26,32 @@ use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
-/// How long to wait for a cluster that another run has.
+/// How long to wait for a run lock that another run holds.
 const RUN_LOCK_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// What the targets of a run share.
+/// State shared by the plugin tasks of all targets.
 pub(super) struct PluginContext<'a> {
     pub(super) plan: &'a PluginPlan,
     pub(super) run: String,
     pub(super) directory: PathBuf,
-    /// A lock for each cluster, by its name. Targets that share one take turns.
+    /// A lock for each cluster, by name, so that targets on the same cluster run one at a time.
     pub(super) cluster_locks: BTreeMap<&'a str, Mutex<()>>,
-    /// Whether the run is to stop.
+    /// Whether a stop was requested.
     pub(super) stop: watch::Receiver<bool>,
     pub(super) notices: &'a Notices,
 }
 
-/// What has become of the pods of a target's plugins.
+/// Whether the pods of a target's plugins were cleaned up.
 enum PodCleanup {
     Removed,
-    /// The run was stopped before it had the cluster.
+    /// The run was stopped before it acquired the run lock.
     Unknown,
 }
 
-/// Runs those plugins of a target that do not have all of their results, and removes all that was made for them.
+/// Runs a target's unfinished plugins, and deletes all resources that were created for them.
 ///
 /// # Errors
-/// When their summaries cannot be read or written.
+/// When their records cannot be read or written.
 pub(super) async fn run_target_plugins(
     context: &PluginContext<'_>,
     target_number: usize,
@@ -81,7 +82,7 @@ pub(super) async fn run_target_plugins(
     Ok(())
 }
 
-/// Ends a plugin. With a `cluster_failure`, its cluster has failed it.
+/// Marks a plugin as ended. If `cluster_failure` is given, the verdict becomes `Environment`.
 fn mark_ended(record: &mut PluginJson, cluster_failure: Option<String>) {
     if cluster_failure.is_some() {
         (record.verdict, record.cause) = (Some(Verdict::Environment), cluster_failure);
@@ -154,7 +155,7 @@ async fn run_on_cluster(
                 outcome = context.unless_stopped(work) => result = outcome.unwrap_or(result),
                 Some(lock_error) = OptionFuture::from(lock.as_ref().map(RunLock::hold)) => result = Err(Error::from_source(ErrorKind::Environment, lock_error)),
             }
-            // This also finds what a killed program has left.
+            // This also deletes resources that a killed process left behind.
             let removals = join_all(
                 plugin_runs
                     .iter()
@@ -172,12 +173,13 @@ async fn run_on_cluster(
             "{error}; objects of the plugins may still be there (hint: `multibeam clean` removes their namespace)"
         ));
     }
-    // If this fails, it expires by itself.
+    // If the release fails, the lock expires by itself.
     let _ = OptionFuture::from(lock.map(RunLock::release)).await;
     result.map(|()| PodCleanup::Removed)
 }
 
-/// The cluster on which the plugins have begun, or else the first one that answers.
+/// Connects to `previous_cluster`, where an earlier attempt started the plugins, or else to the first cluster that
+/// responds.
 async fn connect(
     target: &TargetPlugins,
     previous_cluster: Option<&str>,
@@ -258,12 +260,12 @@ async fn run_plugin(
     record.started.get_or_insert_with(now_as_go_time);
     let execution = async {
         record.pods = plugin_run.pods(&record.pods).await?;
-        // Before any of them exists, so that a resumed run knows them.
+        // Record the pods before creating them, so that a resumed run knows all of them.
         write_plugin_record(&plugin_run.target_dir, record).map_err(|error| error.source)?;
         plugin_run.run(record).await
     };
     let cause = execution.await.err().map(|failure| plugin_run.redact(failure.to_string()));
-    // The next plugins must not meet its pods. What stays is named after the last one.
+    // Delete the pods before the next plugins start. Leftovers are reported after the last plugin.
     let _ = plugin_run.remove(&record.pods).await;
     mark_ended(record, cause);
     let PluginJson { passed, failed, skipped, .. } = record;

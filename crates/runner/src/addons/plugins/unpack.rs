@@ -1,4 +1,4 @@
-//! Unpacks what a plugin hands back, with the limits and refusals for any archive from outside.
+//! Unpacks a plugin's results archive, with the limits and checks that apply to all untrusted archives.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Read, Seek as _};
@@ -10,8 +10,8 @@ use multibeam_redact::{Cleaner, RedactionError};
 
 use crate::support::files::{create_with_parents, each_in_archive};
 
-/// Unpacks a tar archive with gzip into the directory `destination`, without secrets. It exists only when it is whole.
-/// Returns the binary files that are left out.
+/// Unpacks a gzipped tar archive into `destination`, and redacts secrets. The directory appears only when it is
+/// complete. Returns the binary files that were omitted.
 pub(super) fn unpack_plugin_results(
     mut archive: File,
     destination: &Path,
@@ -26,7 +26,8 @@ pub(super) fn unpack_plugin_results(
     fs::create_dir_all(&staging_dir)?;
     archive.rewind()?;
     let cleaner = Cleaner::new(redactor).overwriting();
-    // Decompressed here, because logs can exceed the archive reader's compression ratio. Its size limit still holds.
+    // Decompress here, because logs can exceed the archive reader's limit on the compression ratio. The reader's size
+    // limit still applies.
     let unpacked = write_files(GzDecoder::new(BufReader::new(archive)), &staging_dir, cleaner);
     unpacked
         .and_then(|omitted_files| fs::rename(&staging_dir, destination).map(|()| omitted_files))
@@ -48,13 +49,13 @@ fn write_files(
         if cleaner.is_idle() {
             return io::copy(content, &mut copy).map(drop);
         }
-        // This file has no name, so no crash leaves it behind.
+        // The unredacted content goes into an unnamed file, which a crash cannot leave behind.
         let mut original = tempfile::tempfile_in(destination)?;
         io::copy(content, &mut original)?;
         original.rewind()?;
         match cleaner.copy_file(&name, original, copy)? {
             Ok(()) => Ok(()),
-            // This file may hold a failure, so it must not be left out.
+            // The file may report a failed test, so omitting it could hide a failure.
             Err(reason @ RedactionError::Structure) => {
                 Err(io::Error::other(format!("{name}: {reason}")))
             }
@@ -65,12 +66,12 @@ fn write_files(
     if !each_in_archive(&mut archive, "its archive", write)? {
         return Err(io::Error::other("expected a tar archive"));
     }
-    // The checksum is at the end, behind some padding.
+    // The gzip checksum is at the end, after some padding.
     io::copy(&mut archive.take(1 << 20), &mut io::sink())?;
     Ok(omitted_files)
 }
 
-/// Creates a file under a name without secrets. It never replaces one whose name differed only in a secret.
+/// Creates a file with secrets redacted from its name. Fails if the redacted name is already taken.
 fn create_with_redacted_name(
     destination: &Path,
     original: &str,

@@ -1,5 +1,6 @@
-//! The file in which a `ginkgo` command tells `merge` how it has ended. It lies beside the command's runs, and each of
-//! them has a copy, because some jobs keep only their runs.
+//! The command record: a file that tells `multibeam merge` how a `multibeam ginkgo` command finished. The record is
+//! stored next to the command's run directories, and copied into each of them, because some CI jobs upload only run
+//! directories.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -20,10 +21,10 @@ use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, write_creating_dirs, write_file};
 
-/// The end of the name of such a file.
 const RECORD_SUFFIX: &str = ".job";
 
-/// The content of the file. It lies outside of all runs, so it has its own checksum.
+/// The content of a record file. It includes a checksum, because the checksums of a run do not cover files outside the
+/// run.
 #[derive(Serialize, Deserialize)]
 struct RecordFile {
     format: u32,
@@ -31,7 +32,7 @@ struct RecordFile {
     command: Box<RawValue>,
 }
 
-/// Keeps the record of a command up to date. Until [`Self::finish`], it says that the command was killed.
+/// Keeps the record of a command up to date. Until [`Self::finish`], the record reads as if the command was killed.
 #[derive(Debug)]
 pub struct CommandRecorder {
     record: CommandRecord,
@@ -42,7 +43,8 @@ pub struct CommandRecorder {
 }
 
 impl CommandRecorder {
-    /// Begins a record in a results directory. `key` is the same for all tries of the command; only its hash is kept.
+    /// Creates a record in a results directory. `key` is the same for all attempts of the command; only its hash is
+    /// stored.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -62,7 +64,7 @@ impl CommandRecorder {
     pub fn add_run(&mut self, outcome: &Outcome, has_passed: bool) -> Result<(), Error> {
         let (id, name) = (&outcome.summary.run, &outcome.summary.name);
         if self.failed_runs.contains(name) {
-            // `merge` would take the second run for a repetition.
+            // `merge` would mistake the second run for a retry that replaces the first.
             self.add_failure(format!("{name} has failed, and the same command ran it again"));
         }
         self.failed_runs.extend((!has_passed).then(|| name.clone()));
@@ -71,7 +73,7 @@ impl CommandRecorder {
         self.write([id])
     }
 
-    /// Keeps the coverage profile of the whole command for `merge`. It goes into the last run, or else beside the record.
+    /// Saves the Go coverage profile of the whole command for `merge`: in the last run, or else next to the record.
     ///
     /// # Errors
     /// When the file cannot be written.
@@ -83,7 +85,8 @@ impl CommandRecorder {
         write_file(&standalone_profile_path(&self.path()), profile.as_bytes())
     }
 
-    /// Adds a failure that no run shows. The text goes into results, so it must not quote arguments or output.
+    /// Adds a failure that happened outside any run. The text is published with the results, so it must not quote
+    /// arguments or output.
     pub fn add_failure(&mut self, failure: String) {
         self.record.failures.push(failure);
     }
@@ -94,7 +97,7 @@ impl CommandRecorder {
         !self.failed_runs.is_empty() || !self.record.failures.is_empty()
     }
 
-    /// Says that the command has ended.
+    /// Records that the command has finished.
     ///
     /// # Errors
     /// When a file cannot be written.
@@ -103,7 +106,7 @@ impl CommandRecorder {
         self.write(self.record.runs.keys())
     }
 
-    /// Writes the copies in these runs, and then the record.
+    /// Writes a copy of the record into each of `runs`, and then the record file itself.
     fn write<'a>(&self, runs: impl IntoIterator<Item = &'a String>) -> Result<(), Error> {
         let bytes = encode(&self.record).or_fail(ErrorKind::Environment)?;
         for run in runs {
@@ -127,7 +130,7 @@ fn encode(record: &CommandRecord) -> io::Result<Vec<u8>> {
     Ok(serde_json::to_vec(&RecordFile { format: FORMAT, sha256, command })?)
 }
 
-/// Whether a file is named like a record. Artifacts may have the `.job` files of other tools.
+/// Whether a file is named like a command record. CI artifacts may also contain the `.job` files of other tools.
 pub(super) fn is_command_record_name(name: &str) -> bool {
     let is_id = |id: &str| {
         let is_hex = |part: &str| part.bytes().all(|byte| byte.is_ascii_hexdigit());
@@ -136,7 +139,7 @@ pub(super) fn is_command_record_name(name: &str) -> bool {
     name == COMMAND_JOB_FILE || name.strip_suffix(RECORD_SUFFIX).is_some_and(is_id)
 }
 
-/// Reads a record.
+/// Reads a record, and verifies its format and checksum.
 pub(super) fn read_command_record(path: &Path) -> io::Result<CommandRecord> {
     let record_file: RecordFile = serde_json::from_slice(&read(path, MAX_SUMMARY_BYTES as usize)?)?;
     if record_file.format != FORMAT {

@@ -1,4 +1,5 @@
-//! Functions and a file of earlier releases.
+//! Functions for merging the results of sharded CI jobs, and a marker file, kept for compatibility with earlier
+//! releases.
 
 use std::path::Path;
 
@@ -7,11 +8,11 @@ use crate::run::Outcome;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// The end of the name of a file which says that a package has failed in a shard, and has no run that says so.
-/// Earlier versions wrote such files. They do not say of which try they are, so they always count.
+/// The suffix of a marker file, which earlier versions wrote when a Go package failed outside any run. A marker does
+/// not identify the job attempt, so a retry never supersedes it.
 pub const FAILED_MARK: &str = ".failed";
 
-/// Merges runs into a new one. Missing, damaged, and foreign shards are no error: they make it incomplete.
+/// Merges runs into a new one. Missing, damaged, and unrelated shards are not errors: they make the run incomplete.
 ///
 /// # Errors
 /// When there is no run at all, or the files cannot be written.
@@ -19,7 +20,8 @@ pub fn merge(merge: &Merge, notices: &Notices) -> Result<Outcome, Error> {
     merge.perform(None, notices)
 }
 
-/// Merges runs, and compares the failures with the notes in a file. The notes of the jobs do not count.
+/// Merges runs, and compares their failures with `notes`, a file of known failures. Any such files that the jobs used
+/// are ignored.
 ///
 /// # Errors
 /// As for [`merge`], and when the notes cannot be read, or a job is certified.

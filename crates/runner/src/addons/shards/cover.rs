@@ -1,4 +1,4 @@
-//! Adds up Go's coverage profiles: those of processes, of packages, and of the jobs of a merge.
+//! Merges Go coverage profiles across processes, packages, and CI jobs.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -12,16 +12,15 @@ use multibeam_shards::command::CommandRecord;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::files::{read, read_error};
 
-/// The profile of a job in one of its runs, and the sum of all jobs in the merged run.
+/// The file name of a job's profile in one of its runs, and of the combined profile in a merged run.
 pub(super) const COVER_PROFILE: &str = "coverprofile.out";
 
-/// The largest profile that is read.
 const MAX_PROFILE_BYTES: usize = 256 << 20;
 
-/// The sum of those profiles that exist, or `None` if none does.
+/// Merges the profiles at `paths`, skipping missing files. Returns `None` if all are missing.
 ///
 /// # Errors
-/// When one cannot be read, or they do not fit together.
+/// When a profile cannot be read, or the profiles are incompatible.
 pub fn merge_coverage_profiles(paths: &[PathBuf]) -> Result<Option<String>, Error> {
     let mut profiles = Vec::new();
     for path in paths.iter().filter(|path| path.symlink_metadata().is_ok_and(|file| file.is_file()))
@@ -35,17 +34,18 @@ pub fn merge_coverage_profiles(paths: &[PathBuf]) -> Result<Option<String>, Erro
     Ok((!profiles.is_empty()).then_some(merged))
 }
 
-/// The profile of a command without a run, such as one with only plain Go tests. `record_path` is the file of its record.
+/// The profile path for a `ginkgo` command that started no run, such as one with only plain Go tests. `record_path` is
+/// its command record, the file that says how the command finished.
 pub(super) fn standalone_profile_path(record_path: &Path) -> PathBuf {
     record_path.with_extension(COVER_PROFILE)
 }
 
-/// Collects the profiles that lie beside the records of commands.
+/// Collects the profiles that are stored next to command records, outside any run.
 #[derive(Default)]
 pub(super) struct StandaloneProfiles(Vec<(CommandRecord, Option<PathBuf>)>);
 
 impl StandaloneProfiles {
-    /// Adds the record in the file `path`. It is an error if the profile that it names is missing or damaged.
+    /// Adds `record`, which was read from `path`. Fails if the record's profile is missing or damaged.
     pub(super) fn add(&mut self, record: &CommandRecord, path: &Path) -> io::Result<()> {
         let profile = record.profile.is_some().then(|| standalone_profile_path(path));
         let file = profile.as_ref().filter(|profile| profile.is_file());
@@ -56,7 +56,7 @@ impl StandaloneProfiles {
         Ok(())
     }
 
-    /// The profiles of the last try of each command.
+    /// The profiles of the latest attempt of each command.
     pub(super) fn into_latest(mut self) -> Vec<PathBuf> {
         self.0.sort_by_key(|(record, profile)| (record.started.to_unix(), profile.is_some()));
         let by_command = self.0.into_iter().map(|(record, profile)| (record.key, profile));

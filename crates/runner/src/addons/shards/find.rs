@@ -1,4 +1,4 @@
-//! Finds the runs to merge, in directories and archives. It needs only their visible files.
+//! Searches directories and archives for the runs of sharded CI jobs, so that their results can be merged.
 
 use std::fs;
 use std::io;
@@ -27,25 +27,26 @@ use crate::support::error::with_causes;
 use crate::support::files::read;
 use crate::support::notice::Notices;
 
-/// The runs that were found.
+/// The runs and related files that the search found.
 #[derive(Debug, Default)]
 pub(super) struct MergeInputs {
     pub(super) jobs: Vec<Job>,
     /// The directory of each job.
     pub(super) directories: Vec<PathBuf>,
-    /// Why the merge is incomplete: files that cannot be read, which may have had the newest result of any shard, and
-    /// failures of jobs that their runs do not show.
+    /// Why the merge is incomplete: unreadable files, which might hold the newest result of any shard, and job failures
+    /// that no run records.
     pub(super) problems: Vec<String>,
-    /// Failures of jobs that a later try replaces.
+    /// Job failures that a later attempt supersedes.
     pub(super) superseded_failures: Vec<String>,
-    /// The coverage profiles of commands without a run.
+    /// The Go coverage profiles of `ginkgo` commands that started no run.
     pub(super) profiles: Vec<PathBuf>,
 }
 
-/// A file or directory, and its name for the user: for a part of an archive, that begins with the archive's.
+/// A file or directory to search.
 #[derive(Clone)]
 struct SearchEntry {
     path: PathBuf,
+    /// The path for messages. For a member of an archive, it starts with the archive's path.
     display_path: PathBuf,
     depth: usize,
     archive_depth: usize,
@@ -55,14 +56,14 @@ struct Search<'a> {
     scratch: &'a Path,
     unpacker: Unpacker,
     archive_count: usize,
-    /// Each run with its directory and, if it is merged itself, the ids of its runs.
+    /// Each run with its directory and, if it is itself a merge, the ids of its source runs.
     runs: Vec<(Job, PathBuf, Vec<String>)>,
     commands: Vec<LocatedCommandRecord>,
     profiles: StandaloneProfiles,
     problems: Vec<String>,
 }
 
-/// Looks through paths. Archives are unpacked below `scratch`.
+/// Searches `paths` recursively. Archives are unpacked below `scratch`.
 pub(super) fn find_merge_inputs(
     paths: &[PathBuf],
     scratch: &Path,
@@ -163,7 +164,8 @@ impl Search<'_> {
                 ..current.clone()
             });
         }
-        // Runs of releases before 0.6 have no record of their own until they end.
+        // Before Multibeam 0.6, a run was recorded only when it ended, so also look for the files that it writes at its
+        // start.
         let has_started =
             path.join(SHARD_JSON).exists() || RunDirectory::at(path).ledger().exists();
         if own::has_run_files(path) || has_started {
@@ -209,7 +211,7 @@ impl Search<'_> {
         let merge_record = merge_record.transpose().map_err(|error| damaged(MERGED_JSON, error))?;
         let unreadable =
             |error: ReadError| io::Error::other(strip_directory(directory, &with_causes(&error)));
-        // With a wrong record, the results could be taken for those of another shard, or of an earlier try.
+        // With a corrupt record, the results could be attributed to another shard or an earlier attempt.
         let checksums = Checksums::read(directory).map_err(unreadable)?;
         checksums.check(|name| [SHARD_JSON, MERGED_JSON].contains(&name)).map_err(unreadable)?;
         let results = RunResults::in_directory(directory.to_owned());
@@ -264,7 +266,7 @@ impl Search<'_> {
     }
 }
 
-/// A message without the directory of the run in its paths, which may be a temporary one.
+/// Removes the run's directory, which may be temporary, from the paths in a message.
 pub(super) fn strip_directory(directory: &Path, message: &str) -> String {
     message.replace(&*directory.join("").to_string_lossy(), "")
 }

@@ -1,5 +1,5 @@
-//! Runs one shard of a suite. The coordinator gets a list of specs in which those of other shards are not selected. So
-//! workers, the ledger, and a resume need not know about shards.
+//! Runs one shard of a suite. The coordinator gets a catalog (the suite's spec list) in which the specs of other shards
+//! are deselected, so the rest of the system needs no knowledge of shards.
 
 use std::collections::BTreeMap;
 use std::io::Write as _;
@@ -42,11 +42,11 @@ pub(crate) struct ShardJob {
 }
 
 impl Settings {
-    /// Labels the targets of a new run with their shard, if a shard is wanted.
+    /// Labels the targets of a new run with their shard, if one is configured.
     pub(crate) fn label_targets(&self, spec: &mut RunSpec) {
         remove_shard_label(spec);
         let Some(shard) = self.shard else { return };
-        // A suite may look at the seed when it makes its specs.
+        // A suite may use the seed to generate its specs, so all shards need the same seed.
         spec.seed.get_or_insert(SEED);
         for target in &mut spec.targets {
             target.labels.insert(LABEL.to_owned(), shard.to_string());
@@ -89,7 +89,7 @@ fn remove_shard_label(spec: &mut RunSpec) {
     spec.targets.iter_mut().for_each(|target| drop(target.labels.remove(LABEL)));
 }
 
-/// The settings with the file of durations that a run started with.
+/// Returns settings with the durations that were saved when the run started.
 pub(crate) fn load_saved_durations(
     directory: &RunDirectory,
     notices: &Notices,
@@ -101,7 +101,7 @@ pub(crate) fn load_saved_durations(
 }
 
 impl ShardJob {
-    /// Loads what narrows a run to its shard; `None` if the run is not a shard.
+    /// Loads the filter that restricts a run to its shard; `None` if the run is not a shard.
     pub(crate) fn load(
         spec: &RunSpec,
         directory: &RunDirectory,
@@ -122,7 +122,7 @@ impl ShardJob {
         })))
     }
 
-    /// Checks that a run which is resumed as a shard is that shard.
+    /// Checks that `--shard`, if given when resuming, matches the run's original shard.
     pub(crate) fn ensure_same_shard(
         shard: Option<Shard>,
         directory: &RunDirectory,
@@ -144,6 +144,8 @@ impl ShardJob {
 }
 
 impl Narrow for ShardJob {
+    /// Divides a target's specs among the shards. Returns the target's encoded admission (its catalog and selection),
+    /// reduced to this shard.
     fn narrow(
         &self,
         target: TargetId,
@@ -167,7 +169,7 @@ impl Narrow for ShardJob {
             cluster_version,
             division,
         });
-        // Before the ledger has the catalog: after that, nobody asks again.
+        // Write the record now, because this method is not called again once the catalog is stored.
         write_shard_record(&record, &self.env_digests, &self.record_path)
             .map_err(|error| error.message().to_owned())?;
         Ok(admission)
@@ -178,8 +180,8 @@ fn durations_path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("durations.csv")
 }
 
-/// The SHA-256 of the variables of each target. Secrets and directories are left out: they differ between the tries of a
-/// job.
+/// The SHA-256 of each target's environment variables. Secrets and directories are excluded, because they differ
+/// between attempts of a job.
 pub(crate) fn env_digests(spec: &RunSpec) -> BTreeMap<String, String> {
     let digests = spec.targets.iter().map(|target| {
         let mut suite = target.suite.clone();
@@ -194,7 +196,7 @@ pub(crate) fn env_digests(spec: &RunSpec) -> BTreeMap<String, String> {
     digests.collect()
 }
 
-/// How the run in a directory was started, as far as its files say. Damaged ones are reported elsewhere.
+/// Reads how the run in `directory` was invoked. Damaged files are ignored here and reported elsewhere.
 pub(super) fn read_invocation(directory: &Path) -> Invocation {
     #[derive(Deserialize)]
     struct ShardFile {

@@ -1,4 +1,4 @@
-//! Makes one run of the results of several jobs.
+//! Merges the results of several CI jobs into one run.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -43,28 +43,29 @@ use crate::support::error::Error;
 use crate::support::files::{write_creating_dirs, write_error, write_file, write_json};
 use crate::support::notice::Notices;
 
-/// What to merge.
+/// The inputs and options of a merge.
 #[derive(Clone, Debug, Default)]
 pub struct Merge {
-    /// Directories and archives with runs somewhere in them.
+    /// Directories and archives to search for runs.
     pub paths: Vec<PathBuf>,
     /// The results directory that gets the merged run.
     pub results: PathBuf,
-    /// How many targets there have to be.
+    /// The expected number of targets.
     pub targets: Option<usize>,
-    /// A file of durations to add those of the merged run to. It need not exist.
+    /// A durations file to update with the merged run's spec durations. It need not exist.
     pub durations: Option<PathBuf>,
 }
 
-/// Whether the run in a directory was merged. Such a run has only files, and no ledger.
+/// Whether the run in a directory is the result of a merge. Such a run has result files, but no database.
 #[must_use]
 pub fn is_merged(directory: &Path) -> bool {
     directory.join(MERGED_JSON).exists()
 }
 
 impl Merge {
-    /// Merges the runs into a new one, and compares its failures with the notes in a file. The notes of the jobs do not
-    /// count. Missing, damaged, and foreign shards are no error: they make the run incomplete.
+    /// Merges the runs into a new one, and compares its failures with `notes`, a file of known failures. Any such files
+    /// that the jobs used are ignored. Missing, damaged, and unrelated shards are not errors: they make the run
+    /// incomplete.
     ///
     /// # Errors
     /// When there is no run at all, or the files cannot be written. With notes, also when a job is certified.
@@ -72,8 +73,8 @@ impl Merge {
         self.perform_with_run_file(None, notes, notices)
     }
 
-    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all targets of that,
-    /// and its `notes` are the default.
+    /// Like [`Self::perform`]. With a run file, the merged run is incomplete unless it has all of the file's targets,
+    /// and `notes` defaults to the file's setting.
     ///
     /// # Errors
     /// As [`Self::perform`], and when the run file has mistakes.
@@ -96,7 +97,7 @@ impl Merge {
         let directory = directory::for_new_run(&self.results);
         notes.and_then(|_| self.write(directory.clone(), record.clone(), notices)).inspect_err(
             |error| {
-                // Otherwise a gate would take the night before for the newest.
+                // Record the failed merge. Otherwise `grid --gate` would treat the previous run as the newest.
                 if file.is_some()
                     && !directory.path().exists()
                     && fs::create_dir_all(directory.path()).is_ok()
@@ -117,12 +118,12 @@ impl Merge {
     ) -> Result<Outcome, Error> {
         let notes = expected_results.notes.clone();
         let Merge { paths, results, targets, durations } = self;
-        // A file that cannot be used stops the merge before it has made anything.
+        // Fail on an unusable durations file before anything is written.
         if let Some(path) = durations.as_deref().filter(|path| path.exists()) {
             read_durations(path, notices)?;
         }
         let to_error = |error| write_error(results, error);
-        // The run gets its place when it is whole.
+        // The run is staged in a scratch directory, and moved into place when it is complete.
         let scratch = MergeScratchDir::new(results)?;
         let staging_dir = scratch.path().join("run");
         fs::create_dir(&staging_dir).map_err(to_error)?;
@@ -166,7 +167,8 @@ impl Merge {
     }
 }
 
-/// Writes the files of the merged run, and gives its summary, what its jobs have found out, and warnings.
+/// Writes the files of the merged run. Returns its summary, the combined triage (classification of failures) of its
+/// jobs, and warnings.
 fn write_run(
     inputs: &MergeInputs,
     id: &str,
@@ -219,7 +221,7 @@ fn write_run(
         )
         .collect();
     warnings.extend(summary.check_expected_targets(record, &targets));
-    // A pipeline may be meant to merge the results of another.
+    // Only a warning, because a pipeline may deliberately merge the results of another.
     if let Some((current_pipeline, job_pipeline)) =
         expected::ci_pipeline_id().zip(record.pipeline.as_ref())
         && current_pipeline != *job_pipeline
@@ -256,14 +258,14 @@ fn write_run(
     Ok((summary.run, triage, warnings))
 }
 
-/// Adds durations to a file. Merges that end at the same time wait for each other.
+/// Adds durations to a file, under a lock against concurrent merges.
 fn add_durations(path: &Path, durations: History) -> Result<(), Error> {
     let _lock = lock_file(path).map_err(|error| write_error(path, error))?;
     let earlier = read_durations(path, &Notices::default())?;
     write_durations(path, &Settings { shard: None, durations }.add_to(earlier))
 }
 
-/// Locks a file that is replaced by whoever has the lock. It is created empty if there is none.
+/// Locks a file, and retries if the previous holder has replaced it. A missing file is created empty.
 fn lock_file(path: &Path) -> io::Result<File> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     loop {

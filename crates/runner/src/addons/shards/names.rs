@@ -1,5 +1,5 @@
-//! Finds the specs whose names change at each start of their suite. Jobs cannot agree on such a spec by its name, so they
-//! divide it by its line of the source.
+//! Finds the specs whose names change each time their suite starts. Sharded jobs cannot identify such a spec by name,
+//! so they assign it by its source location.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -16,15 +16,16 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{MAX_TEXT, read, write_file};
 use crate::support::notice::Notices;
 
-/// So many digits in a word may be a time.
+/// A word with at least this many digits may be a timestamp.
 const MIN_TIMESTAMP_DIGITS: usize = 6;
 
-/// The lines of the source with specs whose names change.
+/// The source locations of specs whose names change.
 #[derive(Debug, Default)]
 pub(crate) struct ChangingNames(pub(super) BTreeSet<String>);
 
 impl ChangingNames {
-    /// Discovers the suites of a shard once more, and compares them with `first_catalogs`. Kubernetes' suite has fixed names.
+    /// Lists the specs of a shard's suites a second time, and compares them with the first listing. `first_catalogs`
+    /// has each suite's target indexes and spec list. Kubernetes' suite has fixed names, and needs no check.
     pub(crate) async fn find(
         spec: &RunSpec,
         first_catalogs: &[(Vec<usize>, Catalog)],
@@ -42,7 +43,7 @@ impl ChangingNames {
         {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }
-        // The first discovery has reported what concerns the run file.
+        // The first listing has already reported any problems with the run file.
         let second_catalogs = discover_catalogs(spec, *seed, Origin::EarlierRun, notices).await?;
         let locations = first()
             .zip(&second_catalogs)
@@ -50,7 +51,7 @@ impl ChangingNames {
         Ok(Self(locations.collect()))
     }
 
-    /// Saves the source lines in the directory of a new run.
+    /// Saves the source locations in the directory of a new run.
     pub(crate) fn save(&self, directory: &RunDirectory) -> Result<(), Error> {
         if self.0.is_empty() {
             return Ok(());
@@ -59,7 +60,7 @@ impl ChangingNames {
         write_file(&saved_path(directory), lines.join("\n").as_bytes())
     }
 
-    /// Reads the source lines that were saved with a run.
+    /// Reads the source locations that were saved with a run.
     pub(super) fn load(directory: &RunDirectory) -> Result<Self, Error> {
         let path = saved_path(directory);
         if !path.exists() {

@@ -1,4 +1,4 @@
-//! The folder in which `merge` works. It does not outlive the process, however that ends.
+//! The temporary directory of `multibeam merge`, which is deleted even if the process is killed.
 
 use std::os::unix::process::CommandExt as _;
 use std::path::Path;
@@ -8,14 +8,14 @@ use multibeam_images::internal::LockedTempDir as Folder;
 
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// A shell script that waits for the end of its input, which comes when this process ends, and removes the folder.
+/// A shell script that deletes the directory when its stdin closes, which happens when this process exits.
 const CLEANUP_SCRIPT: &str = r#"trap '' HUP INT TERM; read -r _; rm -rf -- "$1""#;
 
-/// A hidden folder. If it stays all the same, because there is no shell or the machine went down, the next one that is
-/// made beside it removes it.
+/// A hidden temporary directory. It can be left behind if there is no shell or the machine crashes. Creating another
+/// such directory in the same parent deletes the leftover.
 pub(super) struct MergeScratchDir {
     directory: Folder,
-    /// It is dropped after the folder, which removes itself.
+    /// Declared last, so that it is killed only after `directory` has deleted itself.
     _cleanup: Option<CleanupProcess>,
 }
 
@@ -26,7 +26,7 @@ impl MergeScratchDir {
         let directory = Folder::new(parent).or_fail(ErrorKind::Environment)?;
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", CLEANUP_SCRIPT, "sh"]).arg(directory.path()).process_group(0);
-        // It shares the output, so whoever reads that to its end also waits for it.
+        // The shell inherits stdout, so a caller that reads stdout to EOF also waits for the cleanup.
         let cleanup = shell.stdin(Stdio::piped()).stderr(Stdio::null()).spawn().ok();
         Ok(Self { directory, _cleanup: cleanup.map(CleanupProcess) })
     }

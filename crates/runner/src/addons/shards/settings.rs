@@ -1,4 +1,4 @@
-//! What all jobs of a sharded run share, and which shard this one is.
+//! Sharding settings: this job's shard, and the spec durations that all jobs use to divide the suite.
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -17,38 +17,38 @@ use crate::support::notice::Notices;
 const SHARD_VARIABLE: &str = "MULTIBEAM_SHARD";
 const DURATIONS_VARIABLE: &str = "MULTIBEAM_DURATIONS";
 
-/// The largest file of durations.
 const MAX_DURATIONS_BYTES: usize = 256 << 20;
 
-/// How a run is divided. What is `None` comes from `MULTIBEAM_SHARD` and `MULTIBEAM_DURATIONS`.
+/// How a run is divided. Fields that are `None` default to `MULTIBEAM_SHARD` and `MULTIBEAM_DURATIONS`.
 #[derive(Clone, Debug, Default)]
 pub struct Sharding {
-    /// The part to run.
+    /// The shard to run.
     pub shard: Option<Shard>,
     /// A file with the durations of specs. Without one, shards are divided by the built-in durations.
     pub durations: Option<PathBuf>,
 }
 
-/// A [`Sharding`] after its variables and its file of durations were read.
+/// A [`Sharding`] with its environment variables resolved and its durations file loaded.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// The part to run.
+    /// The shard to run.
     pub shard: Option<Shard>,
     /// The durations in the file.
     pub durations: History,
 }
 
 impl Sharding {
-    /// The part to run, if one is named. [`Self::read`] refuses a variable that is wrong.
+    /// The shard to run, if any. An invalid variable is ignored here, and rejected by [`Self::read`].
     #[must_use]
     pub fn shard(&self) -> Option<Shard> {
         self.shard.or_else(|| non_empty_env(SHARD_VARIABLE)?.to_str()?.parse().ok())
     }
 
-    /// Reads the variables and the file.
+    /// Reads the environment variables and the durations file.
     ///
     /// # Errors
-    /// When one of them is wrong. A job that went on without the file would get another division than the others.
+    /// When a variable or the file is invalid. A job that continued without the file would divide the specs differently
+    /// from the other jobs.
     pub fn read(&self, notices: &Notices) -> Result<Settings, Error> {
         let shard = match (self.shard, non_empty_env(SHARD_VARIABLE)) {
             (None, Some(text)) => {
@@ -63,7 +63,7 @@ impl Sharding {
         Ok(Settings { shard, durations: durations.unwrap_or_default() })
     }
 
-    /// Reads only the file. The variables of a job are not meant for its rerun.
+    /// Reads only the durations file, because a job's environment variables do not apply to a rerun of its failures.
     pub(crate) fn read_ignoring_env(&self, notices: &Notices) -> Result<Settings, Error> {
         let durations =
             self.durations.as_ref().map(|file| read_durations(file, notices)).transpose()?;
@@ -72,12 +72,14 @@ impl Sharding {
 }
 
 impl Settings {
-    /// Divides the selected specs of a suite. This uses nothing of this machine, and not its history.
+    /// Divides the selected specs of a suite into `count` shards. The result does not depend on this machine or its
+    /// timing history.
     #[must_use]
     pub fn divide(&self, catalog: &Catalog, count: u32) -> Division {
         self.divide_with_changing_names(catalog, &ChangingNames::default(), count)
     }
 
+    /// Like [`Self::divide`]. Specs whose names change on every start of the suite are assigned by source location.
     pub(super) fn divide_with_changing_names(
         &self,
         catalog: &Catalog,
@@ -90,7 +92,7 @@ impl Settings {
         })
     }
 
-    /// The catalog in which only the specs of this job are selected.
+    /// Returns the catalog (the suite's spec list) with only this shard's specs selected.
     #[must_use]
     pub fn narrow(&self, full_catalog: Catalog) -> Catalog {
         match self.shard {
@@ -113,7 +115,7 @@ fn non_empty_env(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }
 
-/// Reads a file of durations. An empty file has none, as in the first night.
+/// Reads a durations file. An empty file is valid, for a first run without timing history.
 pub(super) fn read_durations(path: &Path, notices: &Notices) -> Result<History, Error> {
     let name = path.display();
     let bytes = read(path, MAX_DURATIONS_BYTES).map_err(|error| {

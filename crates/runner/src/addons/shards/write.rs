@@ -1,4 +1,5 @@
-//! Writes the files of a merged target.
+//! The output step of `multibeam merge`: writes one set of reports for each target from the results of several CI jobs,
+//! and copies the jobs' other files into the merged run.
 
 use std::fs;
 use std::io;
@@ -24,13 +25,13 @@ use crate::results::runs::report_file::{ReportFile, write_reports};
 use crate::support::error::Error;
 use crate::support::files::{write_atomically, write_error};
 
-/// The durations of a merged run's specs.
+/// The file with the durations of a merged run's specs.
 pub(super) const DURATIONS_CSV: &str = "durations.csv";
 
-/// Where the other files of the jobs go. No target has such a name.
+/// The subdirectory for the job files that are not merged. No target can have this name.
 const JOBS_DIR: &str = "_shards";
 
-/// The merged report of a target, read from the reports of its parts.
+/// The merged report of a target, read from the reports of its parts. A part is one job's share of the target.
 struct MergedReport<'a> {
     suite: &'a SuiteHeader,
     entries: &'a [Entry],
@@ -38,7 +39,7 @@ struct MergedReport<'a> {
     files: &'a [Result<ReportFile, Error>],
 }
 
-/// Merges a target into the directory of a run. `job_dirs` are those of the jobs.
+/// Merges a target into `run_dir`. `job_dirs` has the directory of each job.
 pub(super) fn write_merged_target(
     target: &Target<'_>,
     job_dirs: &[PathBuf],
@@ -77,7 +78,7 @@ pub(super) fn write_merged_target(
     Ok(joined)
 }
 
-/// Copies what a job has beside its targets and the files that are merged.
+/// Copies a job's files, except its target directories and the files that are merged.
 pub(super) fn copy_unmerged_files(job: &Job, from: &Path, run_dir: &Path) -> Result<(), Error> {
     let Ok(summary) = &job.summary else { return Ok(()) };
     if !is_plain_name(&summary.run) {
@@ -102,7 +103,8 @@ pub(super) fn copy_unmerged_files(job: &Job, from: &Path, run_dir: &Path) -> Res
     copy_tree(from, &to, &is_unmerged).map_err(|error| write_error(&to, error))
 }
 
-/// Adds what the specs of a part have shown when they ran again, with the names and paths of the merged run.
+/// Adds the triage (classification of failures) of one part to `merged`. Target names and paths are rewritten for the
+/// merged run.
 pub(super) fn merge_part_triage(
     merged: &mut Triage,
     target: &Target<'_>,
@@ -120,7 +122,8 @@ pub(super) fn merge_part_triage(
     } = triage::read_triage(&job_dirs[part.job])?;
     let is_this_target =
         |name: &str| part.target().is_some_and(|job_target| job_target.name == name);
-    // A job looks behind its failures only if it has the notes itself.
+    // A spec failure can mask a `TestMain` failure. A job checks for that only if it has `notes`, a list of known
+    // failures.
     let is_unchecked =
         notes.is_none() && part.target().is_some_and(|job_target| !job_target.failures.is_empty());
     if is_unchecked || test_main_unchecked.iter().any(|name| is_this_target(name)) {
@@ -179,7 +182,7 @@ pub(super) fn copy_snapshot(
     }
 }
 
-/// Copies the wanted entries of a directory, with all below them. Hidden files and links are left out.
+/// Recursively copies the entries of a directory that `include` accepts. Skips hidden files and symlinks.
 fn copy_tree(from: &Path, to: &Path, include: &dyn Fn(&str) -> bool) -> io::Result<()> {
     for entry in fs::read_dir(from)? {
         let entry = entry?;

@@ -1,5 +1,6 @@
-//! Holds the reports of a run against its notes, and against the earlier failures that it repeats. This only finds
-//! facts. [`Conclusion`](multibeam_results::Conclusion) says what they come to.
+//! Compares a run's reports with its notes (the user's list of known failures) and, for a rerun, with the earlier
+//! failures. The module only collects facts: [`Conclusion`](multibeam_results::Conclusion) decides whether the CI job
+//! passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,28 +26,27 @@ use super::target_report::TargetSpecReport;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::notice::Notices;
 
-/// How many specs a message names.
 const MAX_SPECS_IN_MESSAGE: usize = 5;
 
-/// What the results of a run are compared with.
+/// The expectations that a run's results are compared with.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct TriageCriteria {
-    /// The text of the user's notes.
+    /// The text of the notes file, which lists known failures.
     pub(crate) notes: Option<String>,
     pub(crate) rerun: Option<RerunExpectations>,
 }
 
-/// What a run of earlier failures has to show.
+/// The specs for which a rerun of earlier failures must have results.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct RerunExpectations {
     /// The specs of each target.
     pub(crate) specs: BTreeMap<String, BTreeSet<String>>,
-    /// What was known to be wrong before it began.
+    /// Problems that were known before the rerun started.
     pub(crate) problems: Vec<Problem>,
 }
 
 impl TriageCriteria {
-    /// Whether the verdict alone decides.
+    /// Whether there are no criteria, so that the test results alone decide whether the job passes.
     pub(crate) fn is_empty(&self) -> bool {
         self.notes.is_none() && self.rerun.is_none()
     }
@@ -65,12 +65,12 @@ impl TriageCriteria {
     }
 }
 
-/// Whether a run has asked to be certified. This does not hold for a merged run of several kinds of jobs.
+/// Whether a run requested certification. False for a merge of jobs of different kinds.
 pub(crate) fn requests_certification(run: &RunJson) -> bool {
     run.asks_for_certificate() && run.targets.iter().any(|target| target.suite.is_some())
 }
 
-/// Finds all that needs no further run of a spec.
+/// Classifies a run's failures as far as is possible without retrying them.
 pub(crate) fn triage_results(
     results: &RunResults,
     criteria: &TriageCriteria,
@@ -83,7 +83,7 @@ pub(crate) fn triage_results(
         triage.problems = check_rerun(results, expected, notices)?;
     }
     if let Some(notes) = &criteria.notes {
-        // Their dates were checked when the run began.
+        // The notes were checked for future dates when the run started.
         let notes = Notes::read(notes, i64::MAX).or_fail(ErrorKind::Input)?;
         let comparison = compare_with_notes(results, &notes, &mut triage.problems)?;
         for KnownFailureSpec { line, spec, .. } in &comparison.unmatched {
@@ -101,7 +101,8 @@ pub(crate) fn triage_results(
     Ok(triage)
 }
 
-/// Whether a job may pass although the exit status of one of a target's processes says nothing about its `TestMain`.
+/// Whether a job could pass although its suite's `TestMain` failed. After a spec failure, a lost attempt, or a resume,
+/// a suite process's exit status does not reveal such a failure.
 pub(crate) fn may_mask_test_main_failure(
     run: &RunJson,
     target: &TargetJson,
@@ -114,7 +115,8 @@ pub(crate) fn may_mask_test_main_failure(
     may_pass && !is_undisturbed
 }
 
-/// The names of the wanted targets, except those with Kubernetes' suite. Its `TestMain` checks nothing.
+/// The names of the targets that `include` accepts. Targets that run Kubernetes' own suite are omitted, because its
+/// `TestMain` checks nothing.
 pub(crate) fn custom_suite_targets(
     results: &RunResults,
     include: impl Fn(&TargetJson) -> bool,
@@ -198,7 +200,7 @@ fn compare_with_notes(
     })
 }
 
-/// What went wrong in a target, and is more than the failure of a spec that is `noted_indexes`.
+/// A target's problems that known failures do not excuse. `noted_indexes` identifies the specs that the notes list.
 fn unexcused_problems(
     results: &RunResults,
     target: &TargetJson,
@@ -229,7 +231,7 @@ fn unexcused_problems(
     if reached_specs.count() < target.specs.as_ref().map_or(0, |specs| specs.selected as usize) {
         problems.push((ProblemKind::NoResult, String::new()));
     }
-    // The summary has what Multibeam's own reasons say.
+    // The failure reasons that Multibeam adds itself are already in the summary.
     let reasons = report
         .suite
         .special_suite_failure_reasons
@@ -239,7 +241,8 @@ fn unexcused_problems(
     Ok(problems)
 }
 
-/// Checks that a rerun has each of its specs. The suites of pods and services are not known before.
+/// Checks that a rerun has a result for each expected spec. The check follows the run, because the specs of a remote
+/// suite cannot be listed in advance.
 fn check_rerun(
     results: &RunResults,
     expected: &RerunExpectations,
@@ -282,7 +285,7 @@ fn check_rerun(
     Ok(problems)
 }
 
-/// The number of some failed specs, and the first of them.
+/// Formats the number of failed specs, followed by the first few names.
 pub(crate) fn describe_failed_specs(specs: &[&str]) -> String {
     let names: Vec<_> = specs
         .iter()

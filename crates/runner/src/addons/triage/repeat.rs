@@ -1,5 +1,5 @@
-//! Running specs several times. Each round is a target of one run, so it has its own reports and evidence, and the run
-//! passes only if all rounds do.
+//! Implements `--repeat`, which runs specs several times. Each repetition, or round, becomes a separate target of the
+//! run, and so has its own reports. The run passes only if all rounds pass.
 
 use std::collections::BTreeMap;
 
@@ -15,11 +15,12 @@ use multibeam_text::shorten;
 use super::target_report::TargetSpecReport;
 use crate::support::error::Error;
 
-/// Most characters that are kept of a failure's message.
+/// Failure messages are truncated to this length.
 const MAX_MESSAGE_CHARS: usize = 300;
 
-/// Replaces each target by its rounds. These are dealt out to its clusters, so that even a single spec keeps all of
-/// them busy. The rounds that are left over share all clusters.
+/// Replaces each target with one target per round. Rounds are assigned to the target's clusters round-robin, so that
+/// even a single spec keeps all clusters busy. If the rounds do not divide evenly, each leftover round uses all
+/// clusters.
 pub(crate) fn expand_into_rounds(spec: &mut RunSpec, rounds: u32) {
     let target_for_round = |target: &TargetSpec, round: u32| {
         let mut round_target = Round::stored_target(target, round);
@@ -34,16 +35,16 @@ pub(crate) fn expand_into_rounds(spec: &mut RunSpec, rounds: u32) {
     spec.targets = (1..=rounds).flat_map(round).collect();
 }
 
-/// How a spec did in one round or try. Of specs that nothing tells apart, the greatest counts.
+/// A spec's result in one round or retry, ordered by severity. For specs with the same id, the worst result counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RoundResult {
     NoResult,
     Passed,
-    /// With the beginning of the message.
+    /// Holds the start of the failure message.
     Failed(String),
 }
 
-/// How each selected spec of a report did.
+/// The result of each selected spec in a report.
 pub(crate) fn round_results(report: &TargetSpecReport<'_>) -> BTreeMap<SpecId, RoundResult> {
     let mut results = BTreeMap::new();
     for spec in report.specs.iter().filter(|spec| spec.outcome != SpecDisposition::Unselected) {
@@ -63,7 +64,8 @@ pub(crate) fn round_results(report: &TargetSpecReport<'_>) -> BTreeMap<SpecId, R
     results
 }
 
-/// The message of the first suite node or suite process of a report that has failed.
+/// The message of a report's first failure outside any spec: in a suite node such as `BeforeSuite`, or of a whole
+/// process.
 pub(crate) fn failure_outside_specs(report: &TargetSpecReport<'_>) -> Option<String> {
     let failed = report.suite_nodes.iter().find(|node| node.state.is_failure());
     failed.map(|node| shorten_message(node.failure_message.as_deref()))
@@ -71,7 +73,7 @@ pub(crate) fn failure_outside_specs(report: &TargetSpecReport<'_>) -> Option<Str
 
 /// Counts the results of each spec over all rounds, if the run has rounds. The highest rate of failure comes first.
 pub(crate) fn failure_rates(results: &RunResults) -> Result<Vec<PassFailTally>, Error> {
-    // With each tally, the number of its rounds that have failed outside of specs.
+    // Each tally is paired with the number of rounds that had a failure outside any spec.
     let mut by_spec: BTreeMap<(&str, SpecId), (PassFailTally, usize)> = BTreeMap::new();
     for target in results.summary.targets.iter().filter(|_| results.summary.is_repeated()) {
         let round = results.summary.round(target);

@@ -1,4 +1,4 @@
-//! Reads and writes `triage.json`, which says which failures of a run are flaky, steady, or known.
+//! Reads and writes `triage.json`, which says which failures of a run are flaky, consistent, or known.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use crate::results::runs::checksums::write_with_checksum;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// It is read apart from the rest: `flatten` would keep all unknown keys in memory.
+/// Parsed separately from the rest of the file, because `serde(flatten)` would keep all unknown keys in memory.
 #[derive(Deserialize)]
 struct TriageHeader {
     format: u32,
@@ -30,10 +30,12 @@ struct TriageHeader {
 #[serde(rename_all = "camelCase")]
 struct TriageFile {
     format: u32,
+    /// The results of retrying each failed spec on its own.
     alone: Vec<PassFailTally>,
+    /// The results of each spec over all `--repeat` rounds.
     repeated: Vec<PassFailTally>,
     notes: Option<KnownFailureComparison>,
-    /// Left out if the file means the same without it, so that it stays as scripts know it.
+    /// Omitted if the list is empty and `notes` implies no problems either, so that existing scripts see no new key.
     #[serde(skip_serializing_if = "Option::is_none")]
     problems: Option<Vec<Problem>>,
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -48,7 +50,8 @@ struct TriageFile {
 /// When the file is damaged, or has another format.
 pub fn read_triage(run_dir: &Path) -> Result<Triage, Error> {
     let mut triage = read_file(run_dir)?;
-    // The job was killed after its reports, and before its conclusion.
+    // A process that was killed after writing its reports may not have classified its failures, so mark them as
+    // unexamined.
     let phase = observe_phase(&RunDirectory::at(run_dir));
     if matches!(phase, Phase::Died(Activity::Finishing(step)) if step != Step::Tries)
         && !run_dir.join(ERROR_MARKER_FILE).exists()
@@ -78,7 +81,7 @@ fn read_file(run_dir: &Path) -> Result<Triage, Error> {
     }
 }
 
-/// Replaces the triage of a run. A run that has nothing to say gets no file.
+/// Replaces the triage of a run. No file is created for an empty triage.
 pub(crate) fn write_triage(owner: &Owner, run: &RunJson, mut triage: Triage) -> Result<(), Error> {
     if triage == Triage::default() && !owner.path().join(TRIAGE_JSON).exists() {
         return Ok(());
@@ -87,7 +90,8 @@ pub(crate) fn write_triage(owner: &Owner, run: &RunJson, mut triage: Triage) -> 
     save(owner, triage)
 }
 
-/// Drops the triage of a run that begins or goes on. One that `requires_triage` cannot pass before that.
+/// Clears the triage of a run that starts or resumes. With `requires_triage`, a placeholder problem keeps the run from
+/// passing until its failures have been classified.
 pub(crate) fn reset_triage(owner: &Owner, requires_triage: bool) -> Result<(), Error> {
     if !requires_triage {
         let _ = std::fs::remove_file(owner.path().join(TRIAGE_JSON));

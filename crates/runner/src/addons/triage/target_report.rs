@@ -1,4 +1,4 @@
-//! The specs in the report of a target, and what became of each.
+//! Reads the specs and their outcomes from a target's Ginkgo report.
 
 use multibeam_ginkgo::compat::SpecDisposition;
 use multibeam_ginkgo::render::ReportSource as _;
@@ -16,7 +16,7 @@ use crate::support::error::Error;
 #[derive(Debug, Default)]
 pub(crate) struct TargetSpecReport<'a> {
     pub(crate) suite: SuiteHeader,
-    /// Also those that were not selected.
+    /// All specs, including unselected ones.
     pub(crate) specs: Vec<Spec<'a>>,
     pub(crate) suite_nodes: Vec<SpecSummary>,
 }
@@ -25,18 +25,18 @@ pub(crate) struct TargetSpecReport<'a> {
 pub(crate) struct Spec<'a> {
     pub(crate) id: SpecId,
     pub(crate) outcome: SpecDisposition,
-    /// Where it ran. A spec that was lost has no report that says so.
+    /// The session (one Ginkgo run on one cluster) in which the spec ran. `None` if the spec's worker was lost.
     pub(crate) session: Option<&'a SessionJson>,
     pub(crate) report: SpecSummary,
 }
 
 impl<'a> TargetSpecReport<'a> {
-    /// Reads it. A target whose suite never started has an empty one.
+    /// Reads a target's report. It is empty if the suite never started.
     pub(crate) fn read(results: &RunResults, target: &'a TargetJson) -> Result<Self, Error> {
         if target.suite.is_none() {
             return Ok(Self::default());
         }
-        // This compares the file with its checksum.
+        // Called only to verify the file's checksum.
         results.file(target, REPORT)?;
         let file = ReportFile::of(&results.directory, target)?;
         let mut sessions = target

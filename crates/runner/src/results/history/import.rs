@@ -1,4 +1,4 @@
-//! Importing durations from CSV files, and from the results of runs.
+//! Imports spec durations into the timing history, from CSV files and from the results of runs.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -20,7 +20,7 @@ use multibeam_reader::{
 use super::local::build_history;
 use crate::support::clock::now;
 
-/// What was found in the given files and directories.
+/// The durations and problems found in the imported files and directories.
 #[derive(Debug, Default)]
 pub struct DurationImport {
     measurements: Vec<Measurement>,
@@ -28,7 +28,7 @@ pub struct DurationImport {
     pub files: usize,
     /// Lines with impossible values.
     pub problems: Vec<(PathBuf, Problems)>,
-    /// What else was left out.
+    /// Warnings about other skipped input.
     pub warnings: Vec<Warning>,
     /// Files that could not be read, and why.
     pub failed: Vec<(PathBuf, ImportError)>,
@@ -56,7 +56,7 @@ impl DurationImport {
         build_history(&self.measurements)
     }
 
-    /// How many specs are beyond the limits of [its history](Self::history).
+    /// The number of imported specs that [`Self::history`] dropped because of its size limits.
     pub fn left_out(&self, history: &History) -> usize {
         let durations = self.measurements.iter().flat_map(|measurement| &measurement.durations);
         BTreeSet::from_iter(durations.map(|duration| squeeze(&duration.spec)))
@@ -77,7 +77,7 @@ impl DurationImport {
                 self.import_run(location, labels)
             };
             match result {
-                // A tree may have other archives, too.
+                // A searched directory may also contain archives that are not test results.
                 Err(ImportError::Results(
                     error @ (ReadError::NoTests { .. } | ReadError::Archive(_)),
                 )) if !is_only_input => {
@@ -104,7 +104,7 @@ impl DurationImport {
         Ok(())
     }
 
-    /// Takes the durations of the tests that had one attempt. Runs of `--repeat` are left out.
+    /// Imports the durations of the tests that had one attempt. Runs with `--repeat` are skipped.
     fn import_run(&mut self, location: &RunLocation, labels: &Labels) -> Result<(), ImportError> {
         let summary = RunResults::of(&location.path).map(|results| results.summary);
         if summary.as_ref().is_some_and(|run| run.is_repeated()) {
@@ -127,7 +127,8 @@ impl DurationImport {
                 usable_tests.clear();
             }
             usable_tests.retain(|test| {
-                // Without a summary, only the time shows that an idle wait was skipped.
+                // `--skip-idle-waits` shortens some specs, whose durations are then misleading. Without a summary, only
+                // a short duration reveals that the flag was used.
                 let is_shortened =
                     skips_waits.unwrap_or(test.took < Some(idle_waits::IDLE_WAIT_TIME));
                 !(is_shortened && idle_waits::has_idle_wait(&test.name))
@@ -164,7 +165,7 @@ impl DurationImport {
     }
 }
 
-/// Reads files and directories. `labels` are used for targets whose labels are not in the file.
+/// Imports spec durations from files and directories. `labels` are used for targets whose labels are not in the file.
 pub fn import(paths: &[PathBuf], labels: &Labels) -> DurationImport {
     let mut imported = DurationImport::default();
     for path in paths {
@@ -175,7 +176,7 @@ pub fn import(paths: &[PathBuf], labels: &Labels) -> DurationImport {
     imported
 }
 
-/// The source of a file is its digest, so the same content counts once, under any path.
+/// Identifies a file by its digest, so that the same content counts once, under any path.
 fn source_id(location: &RunLocation) -> Result<String, ReadError> {
     Ok(format!("import {}", &location.digest()?[..12]))
 }

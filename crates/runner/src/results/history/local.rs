@@ -1,7 +1,7 @@
-//! The history of a results directory: one file with the durations of all runs there.
+//! The timing history of a results directory: one file with the spec durations of all its runs.
 //!
-//! A run's own ledger is deleted together with the run's directory. That is why the durations are copied to
-//! this file when the run ends.
+//! A run's own database is deleted together with the run's directory, so the durations are copied to this file when the
+//! run ends.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader};
@@ -30,12 +30,12 @@ pub struct LocalHistory {
 /// Why durations cannot be saved.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SaveHistoryError {
-    /// The file is something else than a history. It is not changed.
+    /// The file is not a history file, and is left unchanged.
     #[error("{} is not a history file, so it is not changed (hint: move it away)", path.display())]
     NotHistory {
         /// The file.
         path: PathBuf,
-        /// What is wrong with it.
+        /// The parse error.
         #[source]
         source: FileError,
     },
@@ -52,8 +52,7 @@ impl LocalHistory {
         Self { path: results_dir.join(HISTORY_FILE) }
     }
 
-    /// Reads the file. Problems are sent as one warning and the rest is used: no run fails because of its
-    /// history.
+    /// Reads the file. Invalid lines are skipped with one warning, so that no run fails because of its history.
     pub(crate) fn load(&self, notices: &Notices) -> History {
         let path = self.path.display();
         match self.read() {
@@ -82,8 +81,8 @@ impl LocalHistory {
         }
     }
 
-    /// Adds the durations of a run. A failure is only a warning, and none at all when
-    /// [`LocalHistory::load`] has already warned that the file is not a history.
+    /// Adds the durations of a run. A failure is a warning, unless [`LocalHistory::load`] has already warned that the
+    /// file is not a history file.
     pub(crate) fn add_or_warn(&self, measurements: &[Measurement], notices: &Notices) {
         match self.add_measurements(measurements) {
             Ok(()) | Err(SaveHistoryError::NotHistory { .. }) => {}
@@ -96,7 +95,7 @@ impl LocalHistory {
         }
     }
 
-    /// Adds measurements to the file. Runs that end at the same time wait for each other.
+    /// Adds measurements to the file, under a lock against concurrent runs.
     ///
     /// # Errors
     /// When the file cannot be written, or holds something else.
@@ -131,7 +130,6 @@ impl LocalHistory {
     }
 }
 
-/// A history of these measurements.
 pub(crate) fn build_history(measurements: &[Measurement]) -> History {
     let mut history = History::default();
     for measurement in measurements {

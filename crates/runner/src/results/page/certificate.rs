@@ -1,4 +1,4 @@
-//! Whether results prove conformance, as `multibeam verify` says it.
+//! Builds the certification section of the HTML report, with the same checks as `multibeam verify`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::results::certification::{
 use crate::setup::suites::required::required_test_lists;
 use crate::support::error::Error;
 
-/// What a target's results prove, for the page and in full; `None` if no conformance test ran.
+/// Verifies a target's results. Returns the report section and the full result; `None` if no conformance test ran.
 pub(super) fn certification_section(
     run: &RunJson,
     target: &TargetJson,
@@ -40,14 +40,15 @@ pub(super) fn certification_section(
     }))
 }
 
-/// What the results of another tool prove, and the list of required tests for that.
+/// Verifies another tool's log and JUnit file. Returns the report section, and a description of the list of required
+/// tests that was used.
 pub(super) fn foreign_certification_section(evidence: &Evidence) -> (Certificate, String) {
     let verification =
         verify_with(evidence, &default_verification_request(), &required_test_lists());
     (build_certificate(evidence, &verification), verification.describe_list().unwrap_or_default())
 }
 
-/// Whether a conformance test ran. A file that cannot be read could have some.
+/// Whether a conformance test ran. An unreadable JUnit file might contain one, so it counts.
 fn has_conformance_tests(evidence: &Evidence) -> bool {
     match &evidence.junit {
         Some((_, Ok(junit))) => {
@@ -76,7 +77,7 @@ fn build_certificate(evidence: &Evidence, verification: &VerificationReport) -> 
     }
 }
 
-/// What the list beside the results says about its tests, or else the known one of their release.
+/// Describes each required test, from the list stored with the results, or else from the list for their release.
 fn required_test_details(
     evidence: &Evidence,
     verification: &VerificationReport,
@@ -120,7 +121,7 @@ fn problem_from_outcome(outcome: &Outcome) -> Option<Problem> {
     })
 }
 
-/// The name of the test in a finding, which begins with what is wrong with it.
+/// Strips a prefix such as `missing: ` from a finding, which leaves the test name.
 fn test_name(finding: &str) -> &str {
     let prefixes = ["missing: ", "skipped: ", "failed: ", "error: "];
     prefixes.iter().find_map(|prefix| finding.strip_prefix(prefix)).unwrap_or(finding)

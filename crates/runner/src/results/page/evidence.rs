@@ -1,4 +1,4 @@
-//! Reads the evidence of a target for the run's page: what workers saw in the cluster when specs failed.
+//! Reads a target's evidence for the HTML report: the cluster state that workers captured when specs failed.
 
 use std::path::Path;
 
@@ -9,13 +9,13 @@ use multibeam_rt::walk::files_below;
 use crate::results::runs::files::lost_files;
 use crate::support::files::read;
 
-/// The most bytes of one `evidence.json`.
+/// The size limit for one `evidence.json`.
 const MAX_FILE_BYTES: usize = 4 << 20;
 
-/// The most bytes of all such files in a target together.
+/// The size limit for all `evidence.json` files of a target together.
 const MAX_TOTAL_BYTES: usize = 128 << 20;
 
-/// The evidence of a target, also that of its shards. Files that cannot be read are left out.
+/// Reads the evidence of a target and its shards. Unreadable files are skipped.
 pub(super) fn collect_evidence(target_dir: &Path) -> TargetEvidence {
     let entries = std::fs::read_dir(target_dir).into_iter().flatten().flatten();
     let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
@@ -27,7 +27,7 @@ pub(super) fn collect_evidence(target_dir: &Path) -> TargetEvidence {
     for shard in shards {
         let root = Path::new(shard.as_deref().unwrap_or_default()).join(EVIDENCE_DIR);
         for path in files_below(&target_dir.join(&root)).map(|file| root.join(file)) {
-            // A second file with the same name has a number.
+            // Duplicate file names are numbered, so match only the prefix and the suffix.
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             if !name.starts_with("evidence.") || !name.ends_with(".json") {
                 continue;
@@ -53,7 +53,7 @@ pub(super) fn collect_evidence(target_dir: &Path) -> TargetEvidence {
     evidence.with_lost_files(lost)
 }
 
-/// Keeps the page from linking to files that are gone.
+/// Keeps the HTML report from linking to missing files.
 fn mark_missing(spec: &mut Spec, directory: &Path) {
     let missing = spec.files.extract_if(.., |file| !directory.join(file).exists());
     spec.gaps.extend(missing.map(|file| format!("{file} was not in the ledger, and is lost")));

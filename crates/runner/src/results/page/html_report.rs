@@ -1,4 +1,4 @@
-//! What the summary of a run needs of its files: where the page is, and why specs failed.
+//! The parts of the HTML report that a run's summary also shows: its path, the failures, and their causes.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -20,22 +20,22 @@ use crate::results::certification::{CertificationAnswer, read_certification_answ
 use crate::results::runs::read::RunResults;
 use crate::support::files::read;
 
-/// The page of a run, and the failures in its reports.
+/// The path and the findings of a run's HTML report.
 #[derive(Debug, Default)]
 pub struct HtmlReport {
-    /// The page, if there is one.
+    /// The path of the HTML file, if it was written.
     pub page: Option<PathBuf>,
-    /// The causes that are known, the most frequent first.
+    /// The recognized failure causes, most frequent first.
     pub causes: Vec<KnownCause>,
     /// The failures, by the index of their target.
     failures: Vec<Vec<Failure>>,
-    /// What did not run, by the index of its target.
+    /// The specs that did not run, by target index.
     #[doc(hidden)]
     pub omissions: Vec<Omissions>,
-    /// What each cluster has contributed, if a target has several.
+    /// Results per cluster, for targets with several clusters.
     #[doc(hidden)]
     pub by_cluster: Vec<ClusterBreakdown>,
-    /// Whether its targets can be certified; empty if that is not the purpose of the run.
+    /// Whether each target can be certified; empty if the run neither requests nor qualifies for certification.
     #[doc(hidden)]
     pub certification: Vec<CertificationAnswer>,
 }
@@ -43,13 +43,13 @@ pub struct HtmlReport {
 /// A known cause of failures, as in `run.json`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownCause {
-    /// What is wrong.
+    /// A short description of the cause.
     pub title: String,
-    /// What the cluster has shown of it; empty if only the text of the failures shows it.
+    /// Evidence from the cluster; empty if the cause was recognized only from failure messages.
     pub proof: Vec<String>,
-    /// The nodes where it was seen.
+    /// The nodes on which the cause was observed.
     pub nodes: Vec<String>,
-    /// What to do.
+    /// How to fix the cause.
     pub advice: String,
     /// The specs that failed for this cause.
     pub specs: Vec<String>,
@@ -64,7 +64,7 @@ struct Causes {
 // === impl HtmlReport ===
 
 impl HtmlReport {
-    /// Takes the failures from what has been read for the page.
+    /// Extracts the findings from the data that the report was rendered from.
     pub(super) fn new(
         run: Run,
         omissions: Vec<Omissions>,
@@ -82,7 +82,7 @@ impl HtmlReport {
         Self { page: Some(page), causes, failures, omissions, by_cluster, certification }
     }
 
-    /// Reads the reports of the targets. A summary does not fail if one cannot be read.
+    /// Reads the findings from a run's files. An unreadable target report is treated as empty.
     pub(super) fn read(results: &RunResults, page: Option<PathBuf>) -> Self {
         let reports = results
             .summary
@@ -103,7 +103,7 @@ impl HtmlReport {
         Self { page, causes, failures, omissions, by_cluster, certification }
     }
 
-    /// The text of a `run.json` with the causes and the clusters of failures as its first keys. All else stays as it is.
+    /// Inserts `causes` and `byCluster` as the first keys of the text of a `run.json`. The rest is unchanged.
     #[must_use]
     pub fn with_causes(&self, summary: &str) -> String {
         let multi_cluster =
@@ -115,7 +115,8 @@ impl HtmlReport {
         prepend_key(&summary, "causes", &self.causes)
     }
 
-    /// The message of a failure for a summary. If no cause is known, a last line names the step that it was in.
+    /// The message of a failure for a summary. If no cause is known, a last line names the step in which the spec
+    /// failed.
     #[doc(hidden)]
     #[must_use]
     pub fn failure_message(&self, failure: &Failure) -> String {
@@ -144,7 +145,7 @@ impl HtmlReport {
     }
 }
 
-/// The text of a JSON object with a list as its first key, unless that is empty or the object has the key.
+/// Inserts `key: list` at the start of a JSON object, unless the list is empty or the key exists.
 fn prepend_key<T: Serialize>(object: &str, key: &str, list: &[T]) -> String {
     let keys = || serde_json::from_str::<BTreeMap<String, IgnoredAny>>(object).unwrap_or_default();
     let entry = serde_json::to_string_pretty(&BTreeMap::from([(key, list)])).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Collects the input of the HTML page for another tool's results, such as a Sonobuoy archive.
+//! Collects the data for the HTML report of another tool's results, such as a Sonobuoy archive.
 
 use std::path::Path;
 
@@ -14,7 +14,7 @@ use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// Reads whatever `multibeam compare` can read.
+/// Reads results in any format that `multibeam compare` accepts.
 ///
 /// # Errors
 /// When there are no results, or they cannot be read.
@@ -22,7 +22,7 @@ pub(super) fn load(path: &Path, notices: &Notices) -> Result<(Run, TargetDetails
     let foreign::ForeignResults { mut run, directories, warnings, omissions, .. } =
         foreign::read(path, now())?;
     send_reader_warnings(&warnings, notices);
-    // Whether results prove conformance depends on how `multibeam verify` reads them.
+    // For the certification section, read the files again as `multibeam verify` does.
     let all_evidence = if run.targets.iter().any(has_conformance_tests) {
         input::collect(&[path.to_owned()]).unwrap_or_default()
     } else {

@@ -1,4 +1,4 @@
-//! How a command gets at a run. That follows from the run's phase.
+//! Decides from a run's phase how a command accesses it: through its coordinator, or by locking its directory.
 
 use std::future::pending;
 use std::time::Duration;
@@ -17,27 +17,27 @@ use crate::support::files::read_error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// How often to look at the phase or the lock of a run.
+/// How often to poll the phase or the lock of a run.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// For how long a process that starts or dies may have the lock without the socket.
+/// How long a starting or dying process may hold the directory lock without listening on its socket.
 const SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A shorter wait for another command is not mentioned.
+/// How long to wait for another command before telling the user.
 const WAIT_NOTICE_DELAY: Duration = Duration::from_millis(500);
 
-/// A run, and what can be asked about it.
+/// How a run can currently be accessed.
 #[derive(Clone, Debug)]
 pub enum RunAccess {
-    /// A coordinator service has it.
+    /// The run is on a coordinator service.
     Service(Box<RunClient>),
-    /// Its process has no coordinator yet. Its files, if any, are from before a resume.
+    /// The run's process has no coordinator yet. Any result files are from before a resume.
     Starting(RunDirectory),
-    /// The coordinator in its process answers.
+    /// The coordinator in the run's process accepts requests.
     Running(RunDirectory, Box<RunClient>),
-    /// Its process has written the reports, and keeps the ledger to itself.
+    /// The run's process has written the reports, and its coordinator has shut down.
     Finishing(RunDirectory, Step),
-    /// No process works on it, so a command can [`claim_directory`] it.
+    /// No process is working on the run, so a command can lock it with [`claim_directory`].
     Idle(RunDirectory),
 }
 
@@ -59,7 +59,7 @@ impl RunAccess {
         }
     }
 
-    /// The run in a directory.
+    /// Determines how to access the run in a directory.
     ///
     /// # Errors
     /// When its process does not answer.
@@ -107,10 +107,10 @@ impl RunAccess {
         }
     }
 
-    /// Does something with the run. If that fails because the run has moved on or died meanwhile, it is done again.
+    /// Calls `action`, and retries it if it fails because the run has changed phase or died meanwhile.
     ///
     /// # Errors
-    /// Those of `action`, and as for [`Self::in_directory`].
+    /// When `action` or [`Self::in_directory`] fails.
     pub async fn with_retry<T, E: From<Error>, F>(
         mut self,
         notices: &Notices,
@@ -133,7 +133,7 @@ impl RunAccess {
         }
     }
 
-    /// Waits for something that depends on the run's process, and says so if that gets suspended.
+    /// Awaits `work`, and tells the user if the run's process is suspended meanwhile.
     pub async fn with_suspension_notice<T>(
         &self,
         notices: &Notices,
@@ -149,16 +149,16 @@ impl RunAccess {
     }
 }
 
-/// Becomes the owner of a directory. Waits while another command has it.
+/// Locks a run directory for writing. Waits while another command holds the lock.
 ///
 /// # Errors
-/// When its run is in progress, or may be on another host.
+/// When the run is in progress here, or may be in progress on another host.
 pub async fn claim_directory(directory: &RunDirectory, notices: &Notices) -> Result<Owner, Error> {
     ensure_no_other_host_writes(directory)?;
     claim_for_reading(directory, notices).await
 }
 
-/// Like [`claim_directory`], for a command that only reads. That also works for a run that may be in progress on another host.
+/// Like [`claim_directory`], but only for reading, so it also accepts a run that may be in progress on another host.
 ///
 /// # Errors
 /// When its run is in progress.
@@ -172,7 +172,7 @@ pub(crate) async fn claim_for_reading(
 /// Checks that no other host may be writing to the directory of a run.
 ///
 /// # Errors
-/// Names that host.
+/// When another host may be writing to it. The error names that host.
 #[doc(hidden)]
 pub fn ensure_no_other_host_writes(directory: &RunDirectory) -> Result<(), Error> {
     let Some(host) = other_writing_host(directory) else {
@@ -186,7 +186,7 @@ pub fn ensure_no_other_host_writes(directory: &RunDirectory) -> Result<(), Error
     )))
 }
 
-/// Like [`claim_directory`], whatever other hosts may be doing.
+/// Like [`claim_directory`], but ignores other hosts.
 pub(crate) async fn take_over_directory(
     directory: &RunDirectory,
     notices: &Notices,
@@ -220,14 +220,14 @@ async fn wait_for_claim(
     }
 }
 
-/// Waits until a run has left the phases for which `condition` is true.
+/// Waits while the run's phase satisfies `condition`.
 pub async fn wait_while_phase(directory: &RunDirectory, mut condition: impl FnMut(&Phase) -> bool) {
     while condition(&observe_phase(directory)) {
         sleep(POLL_INTERVAL).await;
     }
 }
 
-/// The error for a question that a run cannot answer yet.
+/// The error for a request to a run that is still starting.
 #[must_use]
 pub fn still_starting_error(directory: &RunDirectory) -> Error {
     Error::environment(format!("run {} is starting", directory.name()))

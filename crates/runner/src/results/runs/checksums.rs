@@ -1,4 +1,5 @@
-//! Writes the checksums of a run's files when it has ended, and takes them back before the files change again.
+//! Writes the checksums of a finished run's files, and removes checksums before files are regenerated from the ledger,
+//! the run's database.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -18,7 +19,8 @@ use crate::addons::snapshot::SNAPSHOTS_DIR;
 use crate::support::error::Error;
 use crate::support::files::{write_atomically, write_error, write_file};
 
-/// The files with checksums, besides those of targets. The page, exports, and coverage have none: they get rewritten.
+/// The checksummed files outside target directories. The HTML report, exports, and coverage data are excluded, because
+/// they get rewritten.
 const CHECKSUMMED_FILES: [&str; 10] = [
     EXPECTED_JSON,
     RUN_JSON,
@@ -32,7 +34,7 @@ const CHECKSUMMED_FILES: [&str; 10] = [
     SNAPSHOTS_DIR,
 ];
 
-/// Files with these in their names get no checksum: they are renamed on their way into the artifacts of a CI job.
+/// Files with these characters in their names get no checksum, because they are renamed for upload as CI artifacts.
 const UNPORTABLE_CHARS: [char; 8] = ['"', ':', '<', '>', '|', '*', '?', '\\'];
 
 /// Whether the run in a directory has its checksums. Then its files must not change.
@@ -40,9 +42,9 @@ pub(crate) fn has_final_checksums(run_dir: &Path) -> bool {
     Checksums::read(run_dir).map_or(true, |checksums| checksums.files.contains_key(RUN_JSON))
 }
 
-/// Compares the results of a run's plugins with their checksums. Its ledger knows nothing of them.
+/// Verifies the checksums of a run's plugin results, which cannot be regenerated from the ledger.
 pub(crate) fn verify_plugin_checksums(run_dir: &Path) -> Result<(), ReadError> {
-    // A damaged list is written anew with the other files.
+    // A damaged checksum file is regenerated with the other files.
     let Ok(checksums) = Checksums::read(run_dir) else { return Ok(()) };
     checksums.check(|name| name.contains('/') && is_essential_file(name))
 }
@@ -75,8 +77,8 @@ fn is_portable(name: &str) -> bool {
         .contains(|character: char| character.is_control() || UNPORTABLE_CHARS.contains(&character))
 }
 
-/// Takes back the checksums in a directory that is about to get the files of the run `id` from its ledger. The ledger
-/// has nothing of plugins, jobs, and snapshots, so damage to their files must still show afterwards.
+/// Removes the checksums of the files that are about to be regenerated from the ledger of run `id`. Plugin, job, and
+/// snapshot files are not in the ledger, so they keep their checksums, and damage stays detectable.
 pub(crate) fn remove_regenerated_checksums(owner: &Owner, id: &str) -> io::Result<()> {
     let run_dir = owner.path();
     match Checksums::read(run_dir) {
@@ -94,14 +96,14 @@ pub(crate) fn remove_regenerated_checksums(owner: &Owner, id: &str) -> io::Resul
     }
 }
 
-/// Removes what says how a run has ended, because it goes on. If that fails, the run cannot write its results either.
+/// Prepares the directory of a run that resumes. Errors are ignored, because writing the results would then fail too.
 pub(crate) fn clear_checksums_and_error_marker(owner: &Owner) {
     for name in [CHECKSUMS_FILE, ERROR_MARKER_FILE] {
         let _ = fs::remove_file(owner.path().join(name));
     }
 }
 
-/// Writes a file of a run, and its checksum if the run has any.
+/// Writes a file of a run. If the run already has checksums, the file's checksum is added to them.
 pub(crate) fn write_with_checksum(owner: &Owner, name: &str, bytes: &[u8]) -> Result<(), Error> {
     let run_dir = owner.path();
     let mut checksums = Checksums::read(run_dir)?;

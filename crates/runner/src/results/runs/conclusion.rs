@@ -1,4 +1,5 @@
-//! The conclusion of a run, for a program that has not run it.
+//! Computes the conclusion of a run that another process executed. The conclusion says whether the CI job passes. It
+//! combines the test results with the triage, which classifies failures as flaky, consistent, or known.
 
 use multibeam_reader::RunResults;
 use multibeam_reader::checksums::ERROR_MARKER_FILE;
@@ -61,7 +62,8 @@ pub async fn of_service(client: &RunClient) -> Result<Conclusion, Error> {
     Ok(Conclusion::new(&results.summary, Triage { skips_unchecked, ..triage }))
 }
 
-/// Adds `triage.json` to files that were just made from a ledger: that of a `service`, or one on this machine.
+/// Adds `triage.json` to result files that were just generated. `service` is set if the run is on a coordinator
+/// service.
 ///
 /// # Errors
 /// When the reports cannot be read, or the file cannot be written.
@@ -89,7 +91,7 @@ pub async fn add_triage(
     if triage == previous { Ok(()) } else { stored::write_triage(owner, &results.summary, triage) }
 }
 
-/// Adds what `--confirm-failures` has found. Nothing that goes wrong there changes the conclusion.
+/// Adds the results of the `--confirm-failures` retries. An error here does not change the conclusion.
 async fn add_retry_results(
     triage: &mut Triage,
     client: &RunClient,
@@ -104,13 +106,13 @@ async fn add_retry_results(
     }
 }
 
-/// Whether a program on this machine still works on a run.
+/// Whether a process on this machine is still working on a run.
 #[must_use]
 pub fn is_under_way(directory: &RunDirectory) -> bool {
     observe_phase(directory).is_active()
 }
 
-/// Waits until the program of a run has written all of its files.
+/// Waits until a run's process has written all of its files.
 pub async fn wait_until_written(directory: &RunDirectory) {
     wait_while_phase(directory, Phase::is_active).await;
 }

@@ -1,4 +1,5 @@
-//! Reads earlier results, so that specs of them can run again. The rounds of a target all get its name.
+//! Reads the results of an earlier run, so that its specs can be rerun. The `--repeat` rounds of a target are all
+//! reported under that target's name.
 
 use std::path::Path;
 
@@ -22,11 +23,11 @@ use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// The ledger of a run, wherever it is.
+/// A client for a run's ledger (its database of results), either through its coordinator or opened from disk.
 struct Ledger {
     results: ResultsClient<Endpoints>,
     run: String,
-    /// Has to be closed.
+    /// Set if the ledger was opened from disk. It must be closed explicitly.
     offline: Option<OfflineLedger>,
 }
 
@@ -74,7 +75,7 @@ impl Ledger {
     }
 }
 
-/// A run as it was submitted, with its secrets, and its summary.
+/// Returns a run's specification as submitted, with decrypted secrets, and its summary.
 pub(crate) async fn load_spec_and_summary(
     location: &Location,
     run: &str,
@@ -103,7 +104,7 @@ pub(crate) async fn read_run_from_ledger(
     result
 }
 
-/// The tests in any results. Those of another tool get the name of their file as their id.
+/// Reads the tests from result files of any tool. Another tool's results get their file name as the run id.
 pub(crate) fn read_run_from_files(
     location: &Location,
     name: &str,
@@ -119,7 +120,7 @@ pub(crate) fn read_run_from_files(
     Ok(run)
 }
 
-/// A focus for one spec of a suite whose description is not known.
+/// A Ginkgo focus regex for one spec. It is anchored only at the end, because the suite's description is unknown.
 pub(crate) fn focus_regex(spec: &str) -> String {
     format!("{}$", quote_meta(spec))
 }
@@ -131,7 +132,7 @@ fn strip_round_names(mut run: Run, summary: &RunJson) -> Run {
     run
 }
 
-/// Turns the rounds of a repeated run into the user's targets again.
+/// Restores the user's original targets in a `--repeat` run, which stores each round as a separate target.
 pub(crate) fn collapse_repeat_rounds(spec: &mut RunSpec) {
     for round_target in std::mem::take(&mut spec.targets) {
         let mut target: TargetSpec =

@@ -1,4 +1,4 @@
-//! Records what a run or a merge is meant to have, for the gate.
+//! Records which targets a run or a merge should have, so that `grid --gate` can detect missing results.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ use crate::setup::run_file::load::LoadedRunFile;
 use crate::support::clock::now_as_go_time;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// The variables in which GitHub, GitLab, and Buildkite name the pipeline of a job. A retry has the same value.
+/// The variables with a job's pipeline id on GitHub, GitLab, and Buildkite. A retry has the same value.
 const PIPELINE_ID_VARIABLES: [&str; 3] = ["GITHUB_RUN_ID", "CI_PIPELINE_ID", "BUILDKITE_BUILD_ID"];
 
 /// The flags of a suite that select specs.
@@ -32,7 +32,7 @@ const FILTER_FLAGS: [&str; 6] = [
     "ginkgo.skip-file",
 ];
 
-/// How many bytes are kept of the reason why a run did not start.
+/// The reason why a run did not start is truncated to this length.
 const MAX_REASON_BYTES: usize = 500;
 
 /// The pipeline or workflow run of this job.
@@ -42,7 +42,7 @@ pub(crate) fn ci_pipeline_id() -> Option<String> {
         .find_map(|name| std::env::var(name).ok().filter(|value| !value.is_empty()))
 }
 
-/// The record of a run that begins now, without its known failures. `file` is the user's run file.
+/// Creates the record for a run that starts now, without its known failures. `file` is the user's run file.
 pub(crate) fn new_record(
     scope: MatrixScope,
     targets: &[TargetSpec],
@@ -94,7 +94,8 @@ pub(crate) fn with_start_failure(expected: ExpectedResults, error: &Error) -> Ex
             .unwrap_or_default(),
         MAX_REASON_BYTES,
     );
-    // The lines that follow may have the suite's output, and so its secrets.
+    // A trailing clause that ends in a colon introduces the omitted lines, which may contain secrets. Drop that clause
+    // too.
     let reason = reason
         .strip_suffix(':')
         .and_then(|reason| reason.rsplit_once("; "))
@@ -102,8 +103,8 @@ pub(crate) fn with_start_failure(expected: ExpectedResults, error: &Error) -> Ex
     ExpectedResults { not_started: Some(reason.to_owned()), ..expected }
 }
 
-/// The record of a run without a run file whose targets cannot be found out: those of the last such run, if it is the
-/// newest. `name` is the name that the user has given.
+/// Copies the record of the newest run, as a fallback when a new run has no run file and its targets cannot be
+/// determined. Returns `None` if the newest run had a run file, was not a whole run, or does not match `name`.
 pub(crate) fn copy_of_latest(results_dir: &Path, name: Option<&str>) -> Option<ExpectedResults> {
     let latest_record = own::all_run_directories(results_dir)
         .iter()

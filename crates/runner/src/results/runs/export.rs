@@ -15,7 +15,7 @@ use crate::support::error::Error;
 use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
 
-/// Writes the results of a target as a build for TestGrid and Prow below `output_dir`, and gives its directory.
+/// Writes a target's results as a TestGrid and Prow build below `output_dir`, and returns the build's directory.
 ///
 /// # Errors
 /// When its files cannot be read or written.

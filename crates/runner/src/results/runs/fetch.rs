@@ -1,4 +1,5 @@
-//! Fetching a run's files from the program that serves the run.
+//! Fetches a run's result files over gRPC from the aggregator, the service that generates them from the ledger (the
+//! run's database).
 
 use std::fs;
 use std::io::{self, BufReader, Read};
@@ -28,18 +29,18 @@ use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::WriteError;
 
-/// The most bytes of a catalog. Aggregators store no larger one.
+/// The size limit of a catalog, a suite's spec list. Aggregators enforce the same limit.
 const MAX_CATALOG_BYTES: u64 = 256 << 20;
 
 /// A file cannot be fetched.
 #[derive(Debug, thiserror::Error)]
 pub enum FetchError {
-    /// The aggregator refuses.
+    /// The request to the aggregator failed.
     #[error("cannot get {file}: {}", status.message())]
     Refused {
         /// The file.
         file: String,
-        /// What the aggregator says.
+        /// The aggregator's error.
         status: Box<Status>,
     },
     /// The file cannot be written.
@@ -48,20 +49,20 @@ pub enum FetchError {
     /// The run's summary cannot be used.
     #[error("cannot read {RUN_JSON} (hint: {})", source.hint())]
     Summary {
-        /// What is wrong with it.
+        /// The parse error.
         #[from]
         source: RunJsonError,
     },
-    /// The run's specification was made by another version.
+    /// The run's specification was written by another version.
     #[error("cannot read {SPEC_JSON} (hint: is it from another version of multibeam?)")]
     Spec {
-        /// What is wrong with it.
+        /// The parse error.
         #[from]
         source: serde_json::Error,
     },
 }
 
-/// For commands that only read: an unknown run, or a file in place of a directory, is wrong input.
+/// For read-only commands: an unknown run, or a file in place of a directory, is an input error.
 impl From<FetchError> for Error {
     fn from(error: FetchError) -> Self {
         let kind = match &error {
@@ -73,8 +74,8 @@ impl From<FetchError> for Error {
     }
 }
 
-/// Fetches all files of a run into a directory, and gives its summary. A target that was never
-/// discovered has none.
+/// Fetches all files of a run into a directory, and returns its summary. A target whose specs were never listed has no
+/// files.
 ///
 /// # Errors
 /// When a file cannot be fetched or written. The other files are still fetched.
@@ -87,15 +88,15 @@ pub async fn fetch_all(
     Ok(fetch_into_run_dir(results, run, &phase, &owner).await?.full)
 }
 
-/// The summary of a run.
+/// The summary of a run in two forms: for the suite alone, and complete.
 pub(crate) struct RunSummaries {
-    /// As the ledger has it.
+    /// The ledger's summary, which covers only the suite.
     pub(crate) suite: RunJson,
-    /// As in `run.json`.
+    /// The full summary, as in `run.json`.
     pub(crate) full: RunJson,
 }
 
-/// Like [`fetch_all`], for a run in this phase, and a directory that other processes know.
+/// Like [`fetch_all`], with an explicit phase, and for a locked directory that other processes may access.
 pub(crate) async fn fetch_into_run_dir(
     results: &ResultsClient<Endpoints>,
     run: &str,
@@ -112,7 +113,7 @@ pub(crate) async fn fetch_into_run_dir(
         }
     };
     for (index, target) in (0u32..).zip(&summary.targets) {
-        // The log comes last: when it is there, the other files are, too.
+        // The log is fetched last, so its presence means that the target's files are complete.
         for file in TARGET_FILES.into_iter().rev() {
             let path = directory.join(&target.dir).join(file);
             match fetch_to_path(results, run, Some(index), file, &path).await {
@@ -133,7 +134,7 @@ pub(crate) async fn fetch_into_run_dir(
     record_error(
         add_result.map_err(|source| WriteError { path: directory.to_owned(), source }.into()),
     );
-    // Written last: when it is there, all other files are, too.
+    // `run.json` is written last, so its presence means that the run's files are complete.
     let full = compose_run_summary(summary.clone(), phase, directory);
     record_error(write_run_json(owner, &full).map_err(FetchError::from));
     first_error.map_or(Ok(RunSummaries { suite: summary, full }), Err)
@@ -150,7 +151,7 @@ pub async fn fetch_summary(
     Ok(RunJson::read(&fetch_bytes(results, run, RUN_JSON).await?)?)
 }
 
-/// A run as it was submitted.
+/// Fetches a run's specification as it was submitted.
 pub(crate) async fn submitted_spec(
     results: &ResultsClient<Endpoints>,
     run: &str,
@@ -166,8 +167,8 @@ pub(crate) fn has_multi_cluster_skips(run: &RunJson) -> bool {
         .any(|specs| specs.states.contains_key(&SpecState::Skipped))
 }
 
-/// The skips that a cluster could not be asked about. An aggregator of an earlier release offers no skips, and cannot
-/// say that.
+/// Fetches the skipped specs that could not be rechecked on another cluster. Empty for an older aggregator, which does
+/// not recheck skips.
 pub(crate) async fn fetch_unchecked_skips(
     results: &ResultsClient<Endpoints>,
     run: &RunJson,
@@ -183,7 +184,7 @@ pub(crate) async fn fetch_unchecked_skips(
     }
 }
 
-/// The specs of a target; `None` if it has none, or the aggregator is of an earlier release.
+/// Fetches a target's spec catalog; `None` if it has none, or the aggregator is too old to serve it.
 pub(crate) async fn fetch_catalog(
     client: &RunClient,
     target: u32,
@@ -199,7 +200,7 @@ pub(crate) async fn fetch_catalog(
     }
 }
 
-/// Lets `parse` read a file of a target while it arrives, so that it is never in memory as a whole.
+/// Streams a target's file into `parse`, so that the whole file is never in memory.
 ///
 /// # Errors
 /// When it cannot be fetched.
@@ -216,7 +217,7 @@ pub async fn parse<T: Send + 'static>(
     let reader = DownloadReader { chunks, unread: Chunk::default() };
     let parsed = tokio::task::spawn_blocking(move || parse(BufReader::new(reader)));
     while let Some(chunk) = download.next_chunk.take() {
-        // It stops reading at the first mistake.
+        // The send fails if the parser has stopped at an error.
         if sender.send(chunk).await.is_ok() {
             download.advance().await?;
         }
@@ -225,7 +226,7 @@ pub async fn parse<T: Send + 'static>(
     parsed.await.map_err(|error| fetch_error(path, Status::internal(error.to_string())))
 }
 
-/// A file that is being received, for a thread that may block.
+/// A blocking reader for a file that is being downloaded.
 #[derive(Debug)]
 pub struct DownloadReader {
     chunks: mpsc::Receiver<Chunk>,
@@ -265,11 +266,11 @@ async fn fetch_to_path(
     file: &str,
     path: &Path,
 ) -> Result<(), FetchError> {
-    // Ask first: no directory is made for a file that does not exist.
+    // Request the file first, so that no directory is created for a missing file.
     let download = FileDownload::open(results, run, target, file, path).await?;
     let to_error = |source| WriteError { path: path.to_owned(), source };
     fs::create_dir_all(path.parent().unwrap_or(Path::new("."))).map_err(to_error)?;
-    // The next owner replaces what a killed one has left.
+    // The temporary name is fixed, so that the next writer replaces a partial file left by a killed one.
     let mut pending =
         AtomicFile::new(path, path.with_extension("part")).begin().map_err(to_error)?;
     let out = tokio::fs::File::from_std(pending.file.try_clone().map_err(to_error)?);

@@ -1,5 +1,5 @@
-//! Fetching the files that workers have sent: what suites wrote into their report directories,
-//! evidence, and the facts of clusters.
+//! Fetches the files that workers uploaded: the contents of the suites' report directories, failure evidence, and
+//! cluster facts such as versions. A target's *context* is its cluster facts and its reasons for skipping specs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -40,7 +40,7 @@ pub async fn fetch(client: &RunClient, summary: &RunJson, directory: &Path, noti
             while let Some(file) = files.next().await? {
                 writer.add(&file.path, &file.data).or_fail(ErrorKind::Environment)?;
             }
-            // No history has other runs.
+            // Reruns and repeated runs are not part of the test history, and so need no context.
             if summary.is_rerun_or_repeat() {
                 Ok(())
             } else {
@@ -57,7 +57,7 @@ pub async fn fetch(client: &RunClient, summary: &RunJson, directory: &Path, noti
     }
 }
 
-/// The context of each target of a run.
+/// Fetches the context (cluster facts and skip reasons) of each target of a run.
 pub(super) async fn fetch_target_contexts(
     client: &RunClient,
     summary: &RunJson,
@@ -90,7 +90,7 @@ fn target_skips(request: Option<&RunRequest>, target: &str) -> Vec<SkipWithReaso
     request.and_then(|request| request.skips.get(target)).cloned().unwrap_or_default()
 }
 
-/// One file, by the directory of its target and its path there.
+/// Fetches one file, identified by its target's directory name and its path in that directory.
 #[doc(hidden)]
 pub async fn fetch_worker_file(client: &RunClient, dir: &str, path: &str) -> Option<TargetFile> {
     let summary = fetch_summary(&client.results, &client.run).await.ok()?;
@@ -104,7 +104,7 @@ pub async fn fetch_worker_file(client: &RunClient, dir: &str, path: &str) -> Opt
     }
 }
 
-/// The files that the directory of a target lacks. It may have them from an earlier fetch.
+/// The files recorded as lost for a target; `None` if there are none, or an earlier fetch has saved all of them.
 pub(crate) fn lost_files(target_dir: &Path) -> Option<OmittedFiles> {
     let lost: OmittedFiles =
         serde_json::from_slice(&read(&target_dir.join(LOST_FILES_JSON), MAX_TEXT).ok()?).ok()?;
@@ -112,15 +112,15 @@ pub(crate) fn lost_files(target_dir: &Path) -> Option<OmittedFiles> {
     (lost.files > lost.paths.iter().filter(exists).count() as u64).then_some(lost)
 }
 
-/// What workers have sent for a target, while it arrives.
+/// A stream of the files that workers uploaded for a target.
 struct WorkerFileStream {
     /// `None` if the coordinator is too old to have files.
     files: Option<Streaming<TargetFile>>,
-    /// This is complete after the last file.
+    /// Complete only after the last file has been read.
     collector: FactsCollector,
 }
 
-/// The clusters of a target whose facts have come.
+/// Collects the cluster facts in the stream into a target's context.
 struct FactsCollector {
     cluster_names: BTreeSet<String>,
     context: TargetContext,
@@ -158,10 +158,10 @@ impl FactsCollector {
         Self { cluster_names: BTreeSet::new(), context: TargetContext::new(skips) }
     }
 
-    /// Returns whether a file describes clusters. The first facts of each cluster count, because
-    /// later ones are from the middle of the run.
+    /// Records the cluster facts in `file`, and returns whether it is a facts file. Only a cluster's first facts count,
+    /// because later ones are from the middle of the run.
     fn record(&mut self, file: &TargetFile) -> bool {
-        // Outside of the ledger, the second such file is `cluster.2.json`.
+        // Match only the prefix, because files with the same name may be numbered: `cluster.2.json`.
         if !file.path.starts_with(CLUSTER_JSON.trim_end_matches("json")) {
             return false;
         }

@@ -22,18 +22,18 @@ pub(crate) fn read_summary(run: &RunDirectory) -> Option<RunJson> {
     RunResults::of(run.path()).map(|results| results.summary)
 }
 
-/// Finds a run by its id or the beginning of it; without one, the newest run.
+/// Finds a run by its id or an id prefix; without one, the newest run.
 ///
 /// # Errors
-/// When there is no such run, or several ids begin like that.
+/// When there is no such run, or the prefix is ambiguous.
 pub fn find(results_dir: &Path, run: Option<&str>) -> Result<RunDirectory, Error> {
     Ok(own::find(results_dir, run)?)
 }
 
-/// The newest run that has not ended, or else the very newest if it has ended for lack of a usable cluster.
+/// The newest unfinished run, or else the newest run if it ended for lack of a usable cluster.
 ///
 /// # Errors
-/// When there is none, or a newer run has taken its place.
+/// When there is none, or a newer run has superseded it.
 pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Error> {
     let mut newer = own::all_run_directories(results_dir);
     let is_unfinished = |run: &RunDirectory| {
@@ -67,7 +67,7 @@ pub(crate) fn newest_unfinished(results_dir: &Path) -> Result<RunDirectory, Erro
     }
 }
 
-/// Says that the newest run of a results directory did not start, for a command that takes an earlier one.
+/// Tells the user if the newest run did not start, for a command that falls back to an earlier run.
 #[doc(hidden)]
 pub fn note_failed_start(results_dir: &Path, notices: &Notices) {
     if let Some(run) = own::all_run_directories(results_dir).last()
@@ -77,7 +77,8 @@ pub fn note_failed_start(results_dir: &Path, notices: &Notices) {
     }
 }
 
-/// Leaves only the record of a run that was saved for a process in the background, which could not start it.
+/// Marks a detached run as not started after its background process has exited. Only the record of its expected targets
+/// is kept.
 #[doc(hidden)]
 pub fn mark_not_started(directory: &RunDirectory) {
     if let Ok(Some(owner)) = Owner::try_claim(directory) {
@@ -103,7 +104,7 @@ pub(crate) fn find_resumable_run(
     Ok(directory)
 }
 
-/// Checks that a run has its ledger in its directory.
+/// Checks that a run's directory contains its ledger, the database of its results.
 ///
 /// # Errors
 /// When it has none, or this user cannot read it.
@@ -128,8 +129,8 @@ pub(crate) fn require_ledger(directory: &RunDirectory) -> Result<(), Error> {
     }
 }
 
-/// Whether a name stands for results without a ledger that this user can read: a merged run, an artifact, or the files
-/// of another tool.
+/// Whether `run` names results that have no ledger readable by this user: a merged run, a CI artifact, or another
+/// tool's files.
 #[doc(hidden)]
 #[must_use]
 pub fn has_results_without_ledger(location: &Location, run: Option<&str>) -> bool {
@@ -141,7 +142,7 @@ pub fn has_results_without_ledger(location: &Location, run: Option<&str>) -> boo
     }
 }
 
-/// Whether this user may not change a file, or nobody may.
+/// Whether an error is due to permissions or a read-only file system.
 pub(super) fn is_access_denied(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem)
 }
@@ -183,7 +184,7 @@ mod tests {
         });
         std::fs::write(results.path().join("3/run.json"), ended.to_string()).unwrap();
         assert_eq!(newest().unwrap(), "2");
-        // Starts that failed before and after the ledger was made.
+        // Starts that failed before and after the ledger was created.
         std::fs::create_dir_all(results.path().join("4/.multibeam")).unwrap();
         std::fs::create_dir_all(results.path().join("5/.multibeam/ledger")).unwrap();
         std::fs::write(results.path().join("5/.multibeam/starting"), "").unwrap();

@@ -1,5 +1,6 @@
-//! Adds a failure of `TestMain` to the files of a run, if a stop or a known failure had hidden it. It is found after the
-//! ledger has ended the run, so only `triage.json` has it.
+//! Adds masked `TestMain` failures to a run's result files. A failure of Go's `TestMain` is masked if a stop or a
+//! failed spec already explains the suite's exit status. Such failures are detected after the run has ended, so only
+//! `triage.json` records them.
 
 use std::fs::OpenOptions;
 use std::io::{self, Write as _};
@@ -15,9 +16,9 @@ use multibeam_results::{RunJson, TargetJson};
 use super::report_file::{ReportFile, write_matrix_junit, write_reports};
 use crate::addons::triage::stored;
 
-/// The reasons of these failures, each with the index of its target.
+/// Reads the target index and the reason of each masked failure.
 fn read_masked_failures(run: &RunJson, directory: &Path) -> Vec<(usize, String)> {
-    // A damaged file fails the conclusion.
+    // A damaged file can be ignored here, because it is reported when the exit status is decided.
     let problems = stored::read_triage(directory).unwrap_or_default().problems;
     let locate = |problem: Problem| {
         let is_affected = |target: &TargetJson| run.round(target).target == problem.target;
@@ -27,7 +28,7 @@ fn read_masked_failures(run: &RunJson, directory: &Path) -> Vec<(usize, String)>
     problems.into_iter().filter(Problem::is_masked_failure).filter_map(locate).collect()
 }
 
-/// Adds them to a summary as failed processes.
+/// Adds the masked failures to a summary as failed processes.
 pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
     let at_least_failed =
         |verdict: Option<Verdict>| verdict.map(|current| current.max(Verdict::Failed));
@@ -47,7 +48,7 @@ pub(super) fn add_to_summary(run: &mut RunJson, directory: &Path) {
     }
 }
 
-/// Adds them to reports that were just made from the ledger.
+/// Adds the masked failures to newly generated reports.
 pub(super) fn add_to_reports(run: &RunJson, directory: &Path) -> io::Result<()> {
     let failures = read_masked_failures(run, directory);
     for (index, reason) in &failures {
@@ -59,7 +60,7 @@ pub(super) fn add_to_reports(run: &RunJson, directory: &Path) -> io::Result<()> 
         let mut report = ReportFile::of(directory, target).map_err(io::Error::other)?;
         report.add_failure(&failure.report())?;
         write_reports(&report, report.dialect, &target_dir)?;
-        // As under `go test`, this follows Ginkgo's final summary.
+        // As under `go test`, the `FAIL` line comes after Ginkgo's final summary.
         writeln!(OpenOptions::new().append(true).open(target_dir.join(LOG))?, "FAIL: {reason}")?;
     }
     if run.matrix_junit && !failures.is_empty() {

@@ -17,28 +17,28 @@ use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// A run in the list, as `--json` has it.
+/// One run in the `--json` output of the run list.
 #[derive(Debug, Serialize)]
 pub struct Row {
     /// The id of the run.
     pub run: String,
     /// The name of the run.
     pub name: String,
-    /// `queued`, `running`, `cancelling`, `ended`, `left`, or `unknown`.
+    /// `queued`, `running`, `cancelling`, `ended`, `left` (unfinished, with no process working on it), or `unknown`.
     pub state: &'static str,
     /// How the run ended.
     #[serde(serialize_with = "serialize_verdict")]
     pub verdict: Option<Verdict>,
-    /// The run that it waits for.
+    /// The run that this one is queued behind.
     #[serde(rename = "waitsFor")]
     pub waits_for: Option<String>,
-    /// The status of the run, if the list has it at hand.
+    /// The status of the run, if it was available when listing.
     #[serde(skip)]
     pub status: Option<RunStatus>,
 }
 
 impl Row {
-    /// Whether a program works on it, or will.
+    /// Whether the run is queued or in progress.
     pub fn is_under_way(&self) -> bool {
         !matches!(self.state, "ended" | "left" | "unknown")
     }
@@ -55,9 +55,9 @@ fn serialize_verdict<S: Serializer>(
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct RunListEntry {
-    /// Its summary. That of a run on services has only the state and the verdict.
+    /// The run's summary. For a run on services, it has only the state and the verdict.
     pub summary: Summary<'static>,
-    /// The run that it waits for.
+    /// The run that this one is queued behind.
     pub waits_for: Option<String>,
 }
 
@@ -74,7 +74,7 @@ impl From<RunListEntry> for Row {
 /// All runs at a location, the oldest first.
 ///
 /// # Errors
-/// When the coordinator refuses.
+/// When the request to the coordinator fails.
 pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Error> {
     Ok(list_run_summaries(location, notices).await?.into_iter().map(Row::from).collect())
 }
@@ -82,15 +82,15 @@ pub async fn list(location: &Location, notices: &Notices) -> Result<Vec<Row>, Er
 /// All runs of a coordinator, the oldest first.
 ///
 /// # Errors
-/// When it refuses.
+/// When the request to the coordinator fails.
 pub async fn list_served(channel: Endpoints) -> Result<Vec<Row>, Error> {
     Ok(list_remote_run_summaries(channel).await?.into_iter().map(Row::from).collect())
 }
 
-/// Like [`list`].
+/// Like [`list`], but with each run's summary.
 ///
 /// # Errors
-/// The same.
+/// When the request to the coordinator fails.
 #[doc(hidden)]
 pub async fn list_run_summaries(
     location: &Location,
@@ -102,10 +102,10 @@ pub async fn list_run_summaries(
     list_remote_run_summaries(connect::coordinators(endpoint, &location.tls, notices).await?).await
 }
 
-/// Like [`list_served`].
+/// Like [`list_served`], but with each run's summary.
 ///
 /// # Errors
-/// The same.
+/// When the request to the coordinator fails.
 #[doc(hidden)]
 pub async fn list_remote_run_summaries(channel: Endpoints) -> Result<Vec<RunListEntry>, Error> {
     let runs = CoordinatorClient::new(channel).list_runs(ListRunsRequest {}).await?;

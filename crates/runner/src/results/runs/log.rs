@@ -1,4 +1,5 @@
-//! The log that `multibeam logs` prints: the form of its lines, and how it is made from files if there is no ledger.
+//! The line format of `multibeam logs`, and how that log is rebuilt from result files if the run has no ledger
+//! (database).
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -18,26 +19,27 @@ use crate::support::clock::now;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// What a spec printed is indented, after a line with its target, state, and name.
+/// The indentation of a spec's output, below a header line with its target, state, and name.
 pub const INDENT: &str = "  ";
 
-/// The state of a spec, if this is its first line and it belongs to this target.
+/// Parses the state from a spec's header line; `None` for other lines and other targets.
 pub fn state_of(line: &str, target: &str) -> Option<SpecState> {
     let after_target = line.strip_prefix('[')?.strip_prefix(target)?.strip_prefix("] ")?;
     SpecState::from_word(after_target.split(' ').next()?)
 }
 
-/// Which specs of a log are wanted.
+/// Selects the specs to show in a log.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct SpecLogFilter<'a> {
     /// Only the specs of this target.
     pub target: Option<&'a str>,
-    /// Only the specs that this name, or part of a name, means.
+    /// Only the specs that match this full or partial name.
     pub spec: Option<&'a str>,
 }
 
-/// Makes the log of results that have no ledger. `emit` gets the name of a target, and the lines of one of its specs.
+/// Rebuilds the log of results that have no ledger. `emit` is called for each spec, with its target's name and its
+/// lines.
 ///
 /// # Errors
 /// When the results cannot be read, or lack the target.
@@ -105,7 +107,7 @@ pub fn rebuild_from_files(
     Ok(())
 }
 
-/// Shows each of Ginkgo's reports in some results, with its directory.
+/// Calls `visit` for each Ginkgo spec report in the results, with the report's directory.
 fn for_each_report(
     results_dir: &Path,
     run: Option<&str>,
@@ -130,7 +132,7 @@ fn for_each_report(
     Ok(())
 }
 
-/// The lines of a test without a report of Ginkgo. The reader keeps only the beginning of what failed tests printed.
+/// The lines of a test without a Ginkgo report. Only the start of a failed test's output is available.
 fn test_lines(target: &str, test: &Test) -> Vec<String> {
     let (state, mut text) = match &test.outcome {
         Outcome::Failed { state, message } => (*state, message.clone()),

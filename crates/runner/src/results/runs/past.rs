@@ -1,4 +1,4 @@
-//! Reading the results of many runs, of any tool, for their history.
+//! Reads the results of many runs, from any tool, for the test history that `multibeam grid` shows.
 
 mod cache;
 mod grid_support;
@@ -24,7 +24,7 @@ use crate::support::notice::Notices;
 /// their files have changed.
 ///
 /// # Errors
-/// When a path has no results, or the only ones cannot be read. Beside readable ones, they count as a broken run.
+/// When a path has no results, or only unreadable ones. Unreadable results among readable ones count as a broken run.
 pub fn read(paths: &[PathBuf], cache: &Path, notices: &Notices) -> Result<Results, Error> {
     read_at(paths, cache, now(), notices)
 }
@@ -44,7 +44,7 @@ fn read_at(
     Ok(parsed.results)
 }
 
-/// The file with the stored results of these directories.
+/// The cache file for these directories.
 fn cache_file(paths: &[PathBuf], cache: &Path) -> PathBuf {
     let canonical = paths.iter().map(|path| fs::canonicalize(path).unwrap_or_default());
     cache::file_path(cache, canonical.map(|path| path.into_os_string().into_encoded_bytes()))
@@ -81,7 +81,7 @@ mod tests {
         let second = read_at(&paths, &cache, later, &Default::default()).unwrap();
         assert_ne!(second, first);
         assert_ne!(inode(), written);
-        // What the cache says makes no difference.
+        // The cache does not change the results.
         fs::write(&stored, "damaged").unwrap();
         assert_eq!(read_at(&paths, &cache, later, &Default::default()).unwrap(), second);
         fs::remove_dir_all(results.join("1")).unwrap();

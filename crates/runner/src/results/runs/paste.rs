@@ -1,4 +1,4 @@
-//! Commands that users can paste into a shell.
+//! Formats `multibeam` commands for hints, ready to paste into a shell.
 
 use std::path::{Path, PathBuf};
 
@@ -12,14 +12,14 @@ use crate::support::location::Location;
 /// Where a command finds a run.
 #[derive(Clone, Copy, Debug)]
 pub enum RunAt<'a> {
-    /// In a results directory.
+    /// In this local results directory.
     Here(&'a Path),
-    /// At a coordinator service, reached like this.
+    /// On a coordinator service, with these connection settings.
     There(&'a Location),
 }
 
 impl<'a> RunAt<'a> {
-    /// Where the runs of a location are.
+    /// The coordinator of `location` if it has an endpoint, or else its results directory.
     #[must_use]
     pub fn of(location: &'a Location) -> Self {
         match location.endpoint {
@@ -29,7 +29,7 @@ impl<'a> RunAt<'a> {
     }
 }
 
-/// A `multibeam` command about a run. It says where the run is, unless the command would look there anyway.
+/// Formats a `multibeam` command for a run, with flags for the run's location unless that is the default.
 pub fn format_command(args: &[&str], run_at: RunAt<'_>) -> String {
     let env_var = |name: &str| std::env::var_os(name).map(PathBuf::from);
     let flags = match run_at {
@@ -61,7 +61,7 @@ fn results_flag(results: &Path, default_dir: &Path, current_dir: &Path) -> Optio
     (results != default_dir).then(|| ("--results", relative.to_string_lossy().into_owned()))
 }
 
-/// The flags that reach a coordinator, except for those that the environment sets already.
+/// The flags to connect to a coordinator, except those that the environment already sets.
 fn coordinator_flags(location: &Location, env_var: impl Fn(&str) -> Option<PathBuf>) -> Vec<Flag> {
     let urls = location.endpoint.as_ref().map(|urls| urls.join(",").into());
     let tls = &location.tls;
@@ -82,10 +82,10 @@ fn coordinator_flags(location: &Location, env_var: impl Fn(&str) -> Option<PathB
     flags
 }
 
-/// Flags whose values are names that users choose, and so may begin with a dash.
+/// Flags whose values are user-chosen names, which may start with a dash.
 const NAME_FLAGS: [&str; 4] = ["--spec", "--run", "--resume", "--rerun-failed"];
 
-/// The program and its words as a shell reads them.
+/// Formats `multibeam` and its arguments with shell quoting.
 fn shell_command(args: &[&str]) -> String {
     let (mut text, mut args) = ("multibeam".to_owned(), args.iter());
     while let Some(arg) = args.next() {
@@ -96,8 +96,8 @@ fn shell_command(args: &[&str]) -> String {
     text
 }
 
-/// The words of the command that runs the failures of the run in a directory again. A merged run has no settings, so
-/// the user has to fill in a cluster for Kubernetes' suite, or else a run file.
+/// The arguments that rerun the failures of the run in `directory`. A merged run stores no settings, so a `FILE`
+/// placeholder is added: a kubeconfig for Kubernetes' suite, or a run file for any other suite.
 #[doc(hidden)]
 #[must_use]
 pub fn rerun_args<'a>(run: &'a RunJson, directory: &Path) -> Vec<&'a str> {

@@ -14,16 +14,16 @@ use tonic::{Code, Status};
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// After this time without an answer, the user is told.
+/// How long to wait for a response before telling the user.
 const SLOW_RESPONSE_DELAY: Duration = Duration::from_secs(4);
 
-/// How much longer an answer is waited for. A frozen container looks like a busy one.
+/// How long to keep waiting after [`SLOW_RESPONSE_DELAY`]. A frozen container is indistinguishable from a busy one.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often to look whether the process is suspended.
+/// How often to check whether the process is suspended.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Makes a call. Returns `false` if the process has no control service, as those of earlier releases do.
+/// Calls the control service. Returns `false` if the process has none, as in earlier releases.
 pub(super) async fn call_control_service<T, F>(
     directory: &RunDirectory,
     call: impl FnOnce(ControlClient<Channel>) -> F,
@@ -38,7 +38,7 @@ where
     }
 }
 
-/// A connection on which the process has answered; `None` if it does not listen, or has just died.
+/// Connects to the process and pings it; `None` if it is not listening, or has just died.
 pub(super) async fn connect(
     directory: &RunDirectory,
     notices: &Notices,
@@ -61,7 +61,7 @@ pub(super) async fn connect(
     }
 }
 
-/// Waits until the process is suspended, as by Ctrl-Z.
+/// Waits until the process is suspended, for example by Ctrl-Z, and returns an error that says so.
 pub(super) async fn wait_for_suspension(directory: &RunDirectory) -> Error {
     sleep(POLL_INTERVAL).await;
     let Ok(Some(pid)) = uds::process_at(&directory.socket()).await else { return pending().await };

@@ -1,4 +1,4 @@
-//! Reading the run that a command names, and warning of what is doubtful about it.
+//! Reads the run that a command names, and warns about incomplete or unreadable results.
 
 use std::path::Path;
 
@@ -13,7 +13,7 @@ use crate::support::clock::now;
 use crate::support::error::{Error, with_causes};
 use crate::support::notice::Notices;
 
-/// How many warnings are sent. The others are counted.
+/// Warnings beyond this number are only counted.
 const MAX_WARNINGS: usize = 20;
 
 /// Reads a run, or another tool's results; without a name, the newest run.

@@ -1,4 +1,5 @@
-//! The `report.json` of a target as a source for the renderers. Only one spec report at a time is in memory.
+//! Reads a target's Ginkgo `report.json`, so that JUnit and other formats can be generated from it. Spec reports are
+//! spooled to a temporary file, so only one at a time is in memory.
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, Write as _};
@@ -18,11 +19,11 @@ use crate::support::files::{read_error, write_atomically, write_file_with};
 /// The merged report of a target.
 #[derive(Debug)]
 pub struct ReportFile {
-    /// How its version of Ginkgo writes reports.
+    /// The report format of the suite's Ginkgo version.
     pub dialect: Dialect,
     /// The report without its spec reports.
     pub suite: SuiteHeader,
-    /// Each spec report, with its offset and length in `copy`.
+    /// Each spec report's summary, with the offset and length of the full report in `spool`.
     specs: Vec<(SpecSummary, u64, usize)>,
     spool: File,
 }
@@ -39,7 +40,7 @@ impl ReportFile {
         Self::read(&path, dialect).map_err(|error| read_error(ErrorKind::Environment, &path, error))
     }
 
-    /// Appends the report of a failure. The file stays as it is.
+    /// Appends the spec report of a failure, without changing `report.json` on disk.
     pub(super) fn add_failure(&mut self, report: &[u8]) -> io::Result<()> {
         let offset = self.spool.metadata()?.len();
         self.spool.write_all_at(report, offset)?;
@@ -53,7 +54,7 @@ impl ReportFile {
     }
 
     fn read(path: &Path, dialect: Dialect) -> io::Result<Self> {
-        // The results may be read-only.
+        // The results directory may be read-only, so fall back to the system's temporary directory.
         let sibling = tempfile::tempfile_in(path.parent().unwrap_or(path));
         let mut spool = BufWriter::new(sibling.or_else(|_| tempfile::tempfile())?);
         let (mut specs, mut offset) = (Vec::new(), 0);

@@ -16,7 +16,7 @@ use super::status::fetch_current_status;
 use crate::services::served::RunClient;
 use crate::support::error::Error;
 
-/// How many specs are asked for their progress. Further ones are only named.
+/// Specs beyond this number are listed without a progress report.
 const MAX_PROGRESS_REQUESTS: usize = 16;
 
 /// The running specs that a filter selects.
@@ -47,13 +47,13 @@ impl RunningSpecs {
         Ok(Self { specs, status })
     }
 
-    /// How many there are.
+    /// The number of selected running specs.
     #[must_use]
     pub fn count(&self) -> usize {
         self.specs.len()
     }
 
-    /// Asks each for its progress, and returns lines in the form of the run's log.
+    /// Requests each spec's progress report, and formats the reports like the run's log.
     pub async fn fetch_log_lines(&self, client: &RunClient) -> Vec<String> {
         let blocks = self.specs.iter().enumerate().map(|(index, (session, spec))| async move {
             let (run, process) = (client.run.clone(), spec.process.to_string());
@@ -99,7 +99,7 @@ impl RunningSpecs {
     }
 }
 
-/// The output comes first, so that the current step stays on the screen.
+/// Formats a progress report. The spec's output comes first, so that the current step stays on the screen.
 fn progress_report_lines(report: &Report) -> Vec<String> {
     let Report { node, step, step_millis, location, details, output, is_output_cut } = report;
     let mut lines =

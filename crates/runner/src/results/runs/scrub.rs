@@ -23,18 +23,19 @@ const CREDENTIAL_FILES: [&str; 4] = ["kubeconfig", "kubeconfig.partial", "token"
 /// How many levels of directories are searched for runs.
 const MAX_DEPTH: usize = 24;
 
-/// The largest page that is cleaned.
+/// The size limit for an HTML report to redact.
 const MAX_HTML_BYTES: usize = 256 << 20;
 
-/// What was found in one run.
+/// The files with secrets in one run.
 #[derive(Debug, Default)]
 struct ScrubOutcome {
     cleaned: Vec<PathBuf>,
-    /// What cannot be changed, because it is read-only for example.
+    /// Files that could not be changed, for example because they are read-only.
     failed: Vec<PathBuf>,
 }
 
-/// Cleans the runs at a path and says so. It may be a results directory, a run, or something within a run.
+/// Removes secrets from the runs at `path`, and warns the user. The path may be a results directory, a run, or a path
+/// within a run.
 pub fn scrub(path: &Path, notices: &Notices) {
     let enclosing_run =
         path.ancestors().take(3).map(RunDirectory::at).find(|run| run.hidden().is_dir());
@@ -71,7 +72,7 @@ pub fn scrub_tree(path: &Path, notices: &Notices) {
 fn scrub_run(run: &RunDirectory) -> ScrubOutcome {
     let mut outcome = ScrubOutcome::default();
     make_private(run);
-    // Results can come from anywhere, so no link is followed to what is removed.
+    // Results are untrusted, so never delete through a symlink.
     let is_real_dir = |path: &Path| fs::symlink_metadata(path).is_ok_and(|meta| meta.is_dir());
     let workers = [run.hidden(), run.workers()].iter().all(|path| is_real_dir(path));
     let workers = workers.then(|| fs::read_dir(run.workers()).ok()).flatten();
@@ -80,7 +81,7 @@ fn scrub_run(run: &RunDirectory) -> ScrubOutcome {
         .filter(|path| is_real_dir(path))
         .flat_map(|dir| CREDENTIAL_FILES.map(|name| dir.join(name)));
     let copies: Vec<PathBuf> = copies.filter(|copy| copy.is_file()).collect();
-    // A run that goes on still needs them.
+    // A run in progress still needs its credentials.
     if !copies.is_empty()
         && let Ok(Some(_owner)) = Owner::try_claim(run)
     {
@@ -92,9 +93,9 @@ fn scrub_run(run: &RunDirectory) -> ScrubOutcome {
     outcome
 }
 
-/// Takes secret arguments out of the summary, and out of the page, which shows them as one line.
+/// Redacts secret suite arguments in `run.json` and in the HTML report. The report shows all arguments on one line.
 fn redact_summary(run: &RunDirectory, outcome: &mut ScrubOutcome) {
-    // Secrets also go from a summary that does not match its checksum, but it gets no new one.
+    // A summary that does not match its checksum is redacted too, but gets no new checksum.
     let verified_summary = read_summary(run);
     let write =
         if verified_summary.is_some() { write_with_checksum } else { write_without_checksum };

@@ -31,7 +31,8 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::private_temp_dir;
 use crate::support::notice::Notices;
 
-/// Asks the coordinator. It has only the newest runs in memory, so older ones are read from the ledger.
+/// Requests a run's status from the coordinator. The coordinator keeps only the newest runs in memory, so older runs
+/// are read from the ledger, the database of results.
 ///
 /// # Errors
 /// When there is no such run, or the coordinator does not answer.
@@ -48,7 +49,8 @@ pub async fn fetch_current_status(client: &RunClient) -> Result<RunStatus, Error
     }
 }
 
-/// The summary of a run that a coordinator has. Only one on services has a conclusion.
+/// Gets a run's summary from its coordinator. The conclusion (whether the CI job passes) is included only for a run on
+/// a coordinator service.
 async fn summary_from_coordinator(client: &RunClient) -> Result<Summary<'static>, Error> {
     let mut summary = Summary::live(Cow::Owned(fetch_current_status(client).await?));
     if let Some(verdict) = summary.verdict {
@@ -62,7 +64,7 @@ async fn summary_from_coordinator(client: &RunClient) -> Result<Summary<'static>
     Ok(summary)
 }
 
-/// Whether the results of a run can be certified. Its coordinator knows only whether it asks for that.
+/// Whether a run's results can be certified. The coordinator knows only whether certification was requested.
 async fn is_certifiable(client: &RunClient) -> Result<bool, Error> {
     if !certification::is_certification_candidate(
         &fetch_summary(&client.results, &client.run).await?,
@@ -98,7 +100,8 @@ pub async fn current_summary(
                             "the run was started on the host {}",
                             sanitize_line(&host.name)
                         ));
-                        // Its ledger may not exist yet, or have changed while it was copied.
+                        // The run's ledger may not exist yet, or may have changed while it was copied. Fall back to the
+                        // result files.
                         (summary.unwrap_or_else(|_| summarize_directory(&run)), None)
                     }
                     None => (summary?, None),
@@ -110,8 +113,8 @@ pub async fn current_summary(
     access.with_retry(notices, read).await
 }
 
-/// The files and the summary of the run of a CI job, however far it has come. Without a name, that is the newest run,
-/// even if it did not start.
+/// The results and the summary of a CI job's run, in any phase. `run` defaults to the newest run, even if that did not
+/// start.
 ///
 /// # Errors
 /// When there is no such run, or its files are damaged.
@@ -137,7 +140,7 @@ pub async fn job_summary(
     };
     let directory = RunDirectory::at(&run_results.directory);
     let summary = match determine_run_state(&directory, Some(&run_results.summary)) {
-        // Its files may be missing, or from before a resume.
+        // The run's files may be missing, or date from before a resume.
         RunState::Running | RunState::Died => {
             current_summary(RunAccess::in_directory(directory, notices).await?, notices).await?.0
         }
@@ -149,6 +152,7 @@ pub async fn job_summary(
     Ok((run_results, summary))
 }
 
+/// The summary of a run that no process is working on.
 async fn idle_summary(owner: &Owner, notices: &Notices) -> Result<Summary<'static>, Error> {
     let run = owner.directory();
     match owner.phase() {
@@ -169,7 +173,8 @@ async fn idle_summary(owner: &Owner, notices: &Notices) -> Result<Summary<'stati
 
 fn summary_from_files(run: &RunDirectory) -> Result<Summary<'static>, Error> {
     let mut run_results = RunResults::in_directory(run.path().to_owned())?;
-    // An earlier release may have written the file, or a better list of required tests is known by now.
+    // Decide certification again: an earlier release may have written `run.json`, or a better list of required tests
+    // may be available now.
     certification::record_answers(&mut run_results.summary, run.path());
     let run_results = run_results.with_plugins();
     summarize_results(&run_results, run_results.state(), &RunStatus::default())

@@ -1,4 +1,4 @@
-//! Stopping and cancelling a run that another process runs.
+//! Stops or cancels a run that is executing in another process. A stopped run can be resumed; a cancel is permanent.
 
 use multibeam_proto::control::{CancelRequest, Empty};
 use multibeam_results::layout::RunDirectory;
@@ -11,10 +11,10 @@ use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// Asks the program of a run to stop it, like Ctrl-C in its terminal. Gives the id of the run.
+/// Asks a run's process to stop, like Ctrl-C in its terminal. Returns the run id.
 ///
 /// # Errors
-/// When the run is not running, belongs to a coordinator service, or its program cannot be reached.
+/// When the run is not running, belongs to a coordinator service, or its process cannot be reached.
 pub async fn stop(
     location: &Location,
     run: Option<&str>,
@@ -42,17 +42,17 @@ pub async fn stop(
     RunAccess::find(location, run, notices).await?.with_retry(notices, stop).await
 }
 
-/// The answer to a cancel.
+/// The result of a cancel request.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct CancelOutcome {
     /// The id of the run.
     pub run: String,
-    /// Whether it had ended before.
+    /// Whether the run had already ended.
     pub has_ended: bool,
 }
 
-/// Cancels a run for good, in the name of `requester`. `force` kills running specs.
+/// Cancels a run permanently, on behalf of `requester`. `force` kills running specs.
 ///
 /// # Errors
 /// When the run is not running, or cannot be reached.

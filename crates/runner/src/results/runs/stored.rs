@@ -1,4 +1,4 @@
-//! Opens the ledger (the store of results) of a run whose program is gone, to make result files from it.
+//! Opens the ledger (the store of results) of a run whose process has exited, to generate result files from it.
 
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -39,17 +39,17 @@ use crate::support::notice::Notices;
 /// How long [`OfflineLedger::open`] waits for another command.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The ledger of one run, open.
+/// A run's ledger, opened from disk without a coordinator.
 #[derive(Debug)]
 pub struct OfflineLedger {
     tasks: TaskGroup,
     ledger: Handle,
     /// The run's record.
     pub record: Arc<RunRecord>,
-    /// A client for the result files that are made from the ledger.
+    /// A client for the result files that are generated from the ledger.
     pub results: ResultsClient<Endpoints>,
     owner: Owner,
-    /// The copy that is open, if the ledger itself must not be written.
+    /// The temporary copy that was opened instead, if the ledger itself must not be written.
     _copy: Option<TempDir>,
     _disk: DiskWatch,
 }
@@ -86,7 +86,7 @@ impl OfflineLedger {
         let directory = owner.directory();
         require_ledger(directory)?;
         let (path, disk) = (directory.ledger(), DiskWatch::start(directory.path(), notices));
-        // The storage engine writes even to read.
+        // The storage engine writes even when only reading, so use a copy if the ledger must not be written.
         let copy =
             (!owner.has_lock() || !is_writable(&path)).then(|| copy_ledger(&path)).transpose()?;
         let ledger = disk.open_ledger(copy.as_ref().map_or(&*path, TempDir::path)).await?;
@@ -114,16 +114,16 @@ impl OfflineLedger {
     /// The summary of the run.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// When it cannot be generated.
     pub async fn summary(&self) -> Result<RunJson, FetchError> {
         let summary = fetch::fetch_summary(&self.results, &self.record.run.0).await?;
         Ok(compose_run_summary(summary, &self.owner.phase(), self.owner.path()))
     }
 
-    /// Writes all files of the run into a directory, and gives its summary.
+    /// Writes all files of the run into a directory, and returns its summary.
     ///
     /// # Errors
-    /// When a file cannot be made or written.
+    /// When a file cannot be generated or written.
     pub async fn write_to(&self, directory: &Path) -> Result<RunJson, FetchError> {
         self.write(&Owner::unlocked(directory)).await
     }
@@ -161,20 +161,21 @@ pub fn is_writable(path: &Path) -> bool {
     access(path, AccessFlags::W_OK).is_ok()
 }
 
-/// Copies what the ledger of a run does not have: the plugins of each target, and the records of its job.
+/// Copies the files that are not in the ledger: plugin results, the classification of failures, and the files that say
+/// how the CI job ended.
 fn copy_non_ledger_files(run_dir: &Path, summary: &RunJson, owner: &Owner) -> io::Result<()> {
     let to = owner.path();
     fs::create_dir_all(to)?;
     remove_regenerated_checksums(owner, &summary.run)?;
     let copy_result = match triage::stored::read_triage(run_dir) {
         Ok(original) => triage::stored::write_triage(owner, summary, original),
-        // The reports can still be made, but nothing says that the job has passed.
+        // The reports can still be generated, but the job must not count as passed.
         Err(_) => triage::stored::reset_triage(owner, true),
     };
     copy_result.map_err(io::Error::other)?;
-    // The copies get new checksums.
+    // Verify the originals first, because the copies get new checksums.
     verify_plugin_checksums(run_dir).map_err(io::Error::other)?;
-    // Without these, `merge` would not know that the job of the run has failed.
+    // Without these files, `multibeam merge` would not know that the run's job has failed.
     for name in [COMMAND_JOB_FILE, ERROR_MARKER_FILE]
         .into_iter()
         .filter(|name| run_dir.join(name).is_file())
@@ -194,7 +195,8 @@ fn copy_non_ledger_files(run_dir: &Path, summary: &RunJson, owner: &Owner) -> io
 /// Copies directories and regular files, without their modes.
 fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     let mut entries = fs::read_dir(from)?.collect::<io::Result<Vec<_>>>()?;
-    // A ledger that is in use has to be copied after the file that names its last write.
+    // Copy files before directories: the data of a ledger in use must be copied after the file that records its last
+    // write.
     entries.sort_by_key(|entry| entry.path().is_dir());
     for entry in entries {
         let (kind, to) = (entry.file_type()?, to.join(entry.file_name()));
@@ -208,8 +210,8 @@ fn copy_tree(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Closes the ledger. This must happen before the runtime ends, even after an error, because the ledger would
-/// panic.
+/// Closes the ledger. This must happen before the Tokio runtime shuts down, even after an error. Otherwise the ledger
+/// panics.
 async fn close_ledger(ledger: Handle) {
     if let Err(error) = ledger.shutdown().await {
         tracing::warn!(%error, "the ledger was not closed cleanly");

@@ -1,4 +1,4 @@
-//! The [`Summary`] of a run, from its directory.
+//! Builds the [`Summary`] of a run from the files in its directory.
 
 use multibeam_model::status::RunStatus;
 use multibeam_reader::RunResults;
@@ -14,17 +14,18 @@ use crate::addons::shards::is_merged;
 use crate::results::page::failed_suite_nodes;
 use crate::support::error::Error;
 
-/// The summary of a run in a state. `results` includes its plugins, and `live_status` is what its events have told.
+/// Summarizes a run. `results` must include its plugins, and `live_status` is the status built from its events.
 ///
 /// # Errors
-/// When its conclusion cannot be read.
+/// When the run's conclusion (whether its CI job passes) cannot be read.
 pub fn summarize_results(
     results: &RunResults,
     state: RunState,
     live_status: &RunStatus,
 ) -> Result<Summary<'static>, Error> {
     let (conclusion, directory) = (conclude(results)?, RunDirectory::at(&results.directory));
-    // `run.json` has its verdict before the results are examined.
+    // `run.json` is written before triage classifies the failures. A run that looks ended may have been interrupted
+    // between these two steps.
     let is_triage_pending =
         conclusion.triage().problems.iter().any(|problem| problem.kind == ProblemKind::Unexamined);
     let state = match state {
@@ -37,7 +38,8 @@ pub fn summarize_results(
     Ok(with_resume_command(summary.with_conclusion(Some(conclusion)), &directory))
 }
 
-/// `run.json` only counts suite nodes. After a stop or a cancel, the reports say which were only interrupted.
+/// Adds the failed suite nodes, such as `BeforeSuite`, from the Ginkgo reports. After a stop or a cancel, some nodes
+/// were only interrupted, and the count in `run.json` does not separate them from real failures.
 fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus {
     let (run, mut live_status) = (&results.summary, live_status.clone());
     live_status.targets.resize_with(run.targets.len(), Default::default);
@@ -54,7 +56,7 @@ fn with_suite_nodes(results: &RunResults, live_status: &RunStatus) -> RunStatus 
     live_status
 }
 
-/// Like [`summarize_results`], but a run whose conclusion cannot be read has not passed.
+/// Like [`summarize_results`], but never fails: a run whose conclusion cannot be read counts as not passed.
 #[must_use]
 pub fn summarize_best_effort(
     results: &RunResults,
@@ -66,7 +68,8 @@ pub fn summarize_best_effort(
     })
 }
 
-/// The summary of any run, from its files alone. Its ledger stays closed, so that it can be resumed meanwhile.
+/// Summarizes any run from its files alone. The run's database is not opened, so this does not block a concurrent
+/// resume.
 #[must_use]
 pub fn summarize_directory(directory: &RunDirectory) -> Summary<'static> {
     if let Some(results) = RunResults::of(directory.path()).map(RunResults::with_plugins) {

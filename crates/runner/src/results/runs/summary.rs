@@ -1,4 +1,5 @@
-//! Composes and writes `run.json`. The ledger knows only the suite: not a stop, plugins, causes, or required tests.
+//! Composes and writes `run.json`, the summary of a run. It starts from the suite's summary, and adds whether the run
+//! was stopped, plugin results, failure causes, and certification.
 
 use std::fs;
 use std::io::Write as _;
@@ -16,7 +17,7 @@ use crate::results::certification;
 use crate::results::page::HtmlReport;
 use crate::support::files::{WriteError, read, write_atomically};
 
-/// The summary of a run in a phase, from that of its suite and from the other files in its directory.
+/// Builds a run's full summary from the suite's summary, the run's phase, and the other files in its directory.
 pub(crate) fn compose_run_summary(mut run: RunJson, phase: &Phase, directory: &Path) -> RunJson {
     use Activity::Finishing;
     match phase {
@@ -38,19 +39,20 @@ pub(crate) fn compose_run_summary(mut run: RunJson, phase: &Phase, directory: &P
     if let Phase::Cancelled { at, .. } = phase {
         (run.resumable, run.ended) = (false, Some(GoTime::from_unix_nanos(*at)));
     } else if *phase == Step::Plugins.into() {
-        // Their objects are still in the clusters.
+        // The run has not ended while the plugins' resources are still in the clusters.
         (run.verdict, run.ended) = (None, None);
     }
     run
 }
 
-/// Composes the summary for the owner's phase, writes it, and returns it.
+/// Composes the summary for the run's current phase, writes it, and returns it. `owner` is the lock on the run's
+/// directory.
 pub(crate) fn update_run_json(owner: &Owner, suite: RunJson) -> Result<RunJson, WriteError> {
     let summary = compose_run_summary(suite, &owner.phase(), owner.path());
     write_run_json(owner, &summary).map(|()| summary)
 }
 
-/// Writes a summary that is complete.
+/// Writes an already composed summary.
 pub(crate) fn write_run_json(owner: &Owner, summary: &RunJson) -> Result<(), WriteError> {
     let path = owner.directory().summary();
     let write_result = fs::create_dir_all(owner.path())
@@ -58,7 +60,7 @@ pub(crate) fn write_run_json(owner: &Owner, summary: &RunJson) -> Result<(), Wri
     write_result.map_err(|source| WriteError { path, source })
 }
 
-/// Adds the causes and clusters of failures, which are only known once the other files have been read.
+/// Adds the failure causes and per-cluster results, which are known only after the HTML report is built.
 pub(crate) fn add_failure_causes(owner: &Owner, report: &HtmlReport) -> std::io::Result<()> {
     let path = owner.directory().summary();
     let text = read(&path, MAX_SUMMARY_BYTES as usize)?;

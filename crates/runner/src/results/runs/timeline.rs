@@ -1,4 +1,4 @@
-//! `timeline.json`: the plan of a run, and when things went wrong. Only its coordinators see this.
+//! Fetches `timeline.json`: a run's planned schedule and its incidents. Only coordinators have this data.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -13,11 +13,11 @@ use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::write_creating_dirs;
 
-/// How long the other files of a run wait for this one.
+/// Limits how long the timeline can delay the run's other files.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Adds what the coordinator has seen to the timeline in the directory of a run. Results are complete without it, and
-/// coordinators of earlier versions have none, so a failure is only logged.
+/// Merges the coordinator's timeline into the file in the run's directory. A failure is only logged, because the
+/// timeline is optional, and older coordinators have none.
 pub async fn fetch(client: &RunClient, directory: &Path) {
     let result = tokio::time::timeout(FETCH_TIMEOUT, fetch_and_merge(client, directory)).await;
     if let Err(error) = result.or_fail(ErrorKind::Environment).flatten() {

@@ -1,4 +1,5 @@
-//! Writes the files of a run on request. A command asks the run's process for that, or becomes the owner itself.
+//! Writes a run's result files on demand. A command either asks the run's process to write them, or locks the directory
+//! and writes them itself.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -40,20 +41,20 @@ pub struct ResultFiles {
     pub state: RunState,
 }
 
-/// Writes result files, findings, API coverage, and the HTML report.
+/// Writes result files, the classification of failures, API coverage, and the HTML report.
 #[derive(Clone, Copy, Debug)]
 pub struct ResultsWriter<'a> {
     /// Where commands find the run.
     pub location: &'a Location,
-    /// Takes the warnings.
+    /// Receives warnings.
     pub notices: &'a Notices,
 }
 
 impl ResultsWriter<'_> {
-    /// Writes the files of a run into its own directory, unless `destination` names another.
+    /// Writes the files of a run into `destination`, which defaults to the run's own directory.
     ///
     /// # Errors
-    /// When there is no such run, or the files cannot be made or written.
+    /// When there is no such run, or the files cannot be generated or written.
     pub async fn write_results(
         self,
         run: Option<&str>,
@@ -70,7 +71,7 @@ impl ResultsWriter<'_> {
                 (RunAccess::Starting(run), _) => Err(still_starting_error(&run)),
                 (RunAccess::Service(client), destination)
                 | (RunAccess::Running(_, client), destination @ Some(_)) => {
-                    // An unknown run gets no directory.
+                    // Check that the run exists before creating its directory.
                     fetch::fetch_summary(&client.results, &client.run).await?;
                     let default_dir = location.results().join(&client.run);
                     self.fetch_result_files(
@@ -103,10 +104,10 @@ impl ResultsWriter<'_> {
         access.with_retry(notices, write).await
     }
 
-    /// Like [`page::write_run_json`], but only the owner of a run writes into its directory.
+    /// Writes only the HTML report, respecting the lock on the run's directory. Returns the report's path.
     ///
     /// # Errors
-    /// As for that function.
+    /// When the results are missing or unreadable, or the report cannot be written.
     pub async fn write_html_report(
         self,
         run: Option<&str>,
@@ -137,7 +138,7 @@ impl ResultsWriter<'_> {
         Ok(run.path().join(PAGE))
     }
 
-    /// Asks the process of a run to write. Returns whether it has.
+    /// Asks the run's process to write its files. Returns `false` if it has no control service.
     async fn request_write(self, run: &RunDirectory) -> Result<bool, Error> {
         let response =
             call_control_service(run, |mut process| async move { process.write(Empty {}).await });
@@ -169,8 +170,8 @@ impl ResultsWriter<'_> {
             .await)
     }
 
-    /// Makes the files from the ledger of a run. Without one, the files that are there stay. A read-only run is only
-    /// summed up.
+    /// Regenerates the files from a run's ledger (its database). Without a ledger, the existing files are kept. A
+    /// read-only run is only summarized.
     async fn regenerate(
         self,
         run_owner: &Owner,
@@ -202,7 +203,8 @@ impl ResultsWriter<'_> {
         Ok(ResultFiles { state, ..self.add_derived_files(results, None, &destination).await })
     }
 
-    /// Copies the files of a run whose process keeps the ledger. The summary is read first, so it is never ahead of them.
+    /// Copies the files of a run whose process has the ledger open. The summary is read first, so it is never newer
+    /// than the other files.
     async fn copy(self, run: &RunDirectory, destination: &Owner) -> Result<ResultFiles, Error> {
         let summary = RunResults::in_directory(run.path().to_owned())?.summary;
         clear_checksums_and_error_marker(destination);
@@ -236,7 +238,7 @@ impl ResultsWriter<'_> {
             notices.warn(error);
         }
         let is_running = client.is_some() && results.summary.ended.is_none();
-        // API coverage counts a request once, so not while the spec that sent it may still be running.
+        // API coverage assigns each request to a spec only once, so it must wait until all specs have finished.
         if !is_running {
             collect(owner.path(), notices);
         }
@@ -253,9 +255,9 @@ impl ResultsWriter<'_> {
     }
 }
 
-/// Makes and owns a directory for the files of a run whose ledger is elsewhere.
+/// Creates and locks a directory for the files of a run whose ledger is elsewhere.
 pub(crate) async fn claim_output_dir(path: &Path, notices: &Notices) -> Result<Owner, Error> {
-    // Writing the files shows why it cannot be made.
+    // An error here is reported later, when the files are written.
     let _ = fs::create_dir_all(path);
     claim_directory(&RunDirectory::at(path), notices).await
 }

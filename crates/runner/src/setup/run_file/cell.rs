@@ -1,4 +1,4 @@
-//! One target of a run file, for a job of a matrix that has only its own cluster and suite.
+//! Narrows a run file to one target (`--target`), for a CI matrix job that has only that target's cluster and suite.
 
 use multibeam_runfile::{Cluster, MentionedResource, RunFile, RunFileContents};
 
@@ -10,12 +10,12 @@ use crate::support::error::Error;
 #[derive(Clone, Debug)]
 pub(crate) struct MatrixCell {
     pub(crate) target: String,
-    /// If these name any, they replace the clusters of the target.
+    /// If not empty, these replace the target's clusters.
     pub(crate) clusters: ClusterSelection,
 }
 
 impl MatrixCell {
-    /// Takes all other targets out of a run file, with the paths that only they name. One with mistakes stays as it is.
+    /// Removes all other targets from a run file, and the paths that only they use. An invalid file is left unchanged.
     ///
     /// # Errors
     /// When the file has no such target, or a kubeconfig cannot be used.
@@ -63,8 +63,8 @@ impl MatrixCell {
         Ok(())
     }
 
-    /// The job's clusters with the sizes of those in the file. If there are as many, they also get their names, which
-    /// stay the same from night to night.
+    /// The clusters from the job's flags, with the worker and process counts of the clusters `declared` in the run
+    /// file. If both lists have the same length, the declared names are kept, because they are stable across runs.
     fn replacement_clusters(&self, declared: &[Cluster]) -> Result<Vec<Cluster>, Error> {
         let chosen = resolve_cluster_flags(&self.clusters)?;
         let keeps_names = chosen.len() == declared.len();
@@ -81,7 +81,7 @@ impl MatrixCell {
     }
 }
 
-/// The error for a name that is none of the `targets` targets of a run file.
+/// The error for a name that is not among a run file's `targets`.
 pub fn no_such_target_error<'a>(name: &str, targets: impl Iterator<Item = &'a String>) -> Error {
     let targets = Vec::from_iter(targets.map(|target| format!("{target:?}")));
     Error::input(format!("expected one of the run file's targets, got {name:?}"))

@@ -1,4 +1,4 @@
-//! Clusters that are named by flags, with the names that they would have in a run file.
+//! Resolves `--kubeconfig` and `--context` to clusters, and gives them names that are valid in a run file.
 
 use std::collections::BTreeSet;
 use std::error::Error as StdError;
@@ -13,7 +13,8 @@ use super::load::LoadedRunFile;
 pub use crate::compat::run_file_clusters_names::*;
 use crate::support::error::Error;
 
-/// Clusters by their kubeconfigs and contexts. Without any, it is the current context of the usual kubeconfig.
+/// The values of `--kubeconfig` and `--context`. If both are empty, the current context of the default kubeconfig is
+/// used.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterSelection {
     /// A kubeconfig for each cluster, or one for all.
@@ -34,7 +35,7 @@ pub struct ChosenCluster {
 }
 
 impl ChosenCluster {
-    /// Where its credentials are.
+    /// The settings for connecting to the cluster.
     pub fn access(&self) -> Access {
         Access {
             cluster: self.name.clone(),
@@ -47,7 +48,7 @@ impl ChosenCluster {
 /// A kubeconfig and a context as the user gave them.
 type KubeconfigAndContext<'a> = (Option<&'a Path>, Option<&'a str>);
 
-/// Where the clusters of a command are: those of its run file, or else those of its flags.
+/// The connection settings for the clusters in the run file, or else for those in the flags.
 ///
 /// # Errors
 /// As [`resolve_cluster_flags`].
@@ -61,19 +62,19 @@ pub fn connection_settings(
     Ok(run_file.run.clusters.iter().map(Access::from).collect())
 }
 
-/// Opens a cluster of a run with the usual time limits, which leave time for a login that asks the user.
+/// Connects to a cluster with the default timeouts, which allow for an interactive login.
 pub(crate) async fn open_cluster(cluster: &ClusterSpec) -> Result<Cluster, ClusterError> {
     Cluster::open(&Access::from(cluster), Timeouts::default()).await
 }
 
-/// An error of a cluster without the cluster's name, for places that show it anyway.
+/// Formats an error without its cluster name prefix, for output that already shows the name.
 pub fn strip_cluster_prefix(error: &dyn StdError, cluster: &str) -> String {
     let text = error.to_string();
     text.strip_prefix(&format!("cluster `{cluster}`: ")).unwrap_or(&text).to_owned()
 }
 
-/// The clusters that the flags name: one for each kubeconfig or context. Without flags, that of the current
-/// context. No cluster is contacted.
+/// The clusters that the flags name: one for each kubeconfig or context, or by default the current context's cluster.
+/// No cluster is contacted.
 ///
 /// # Errors
 /// If a kubeconfig cannot be used, or two of them lead to the same cluster.
@@ -90,7 +91,7 @@ pub(crate) fn resolve_cluster_flags(args: &ClusterSelection) -> Result<Vec<Chose
     }
     let named = unique_names(&entries).into_iter().zip(entries);
     let chosen = named.map(|(name, Entry { files, context, server, .. })| {
-        // All of these files were read, but usually one of them has the whole context.
+        // `$KUBECONFIG` may list several files. Look for a single file that defines the whole context.
         let kubeconfig = files.into_iter().find(|file| {
             let entry_in_file = find_entry((Some(file), Some(&context)));
             entry_in_file.is_ok_and(|entry_in_file| entry_in_file.server == server)
@@ -133,8 +134,8 @@ fn find_entry((kubeconfig, context): KubeconfigAndContext<'_>) -> Result<Entry, 
     look_up(&access).map_err(|error| Error::input(strip_cluster_prefix(&error, "")))
 }
 
-/// Names for clusters: those that their contexts use, or if some of these are equal (kubeadm calls every
-/// cluster `kubernetes`), those of their files, or else of their contexts.
+/// Picks a unique name for each cluster. Tries the cluster names in the kubeconfigs, then the file names, then the
+/// context names. Cluster names often collide, because kubeadm calls every cluster `kubernetes`.
 fn unique_names(entries: &[Entry]) -> Vec<String> {
     let by_cluster: Vec<String> =
         entries.iter().map(|entry| sanitize_name(&entry.cluster)).collect();
@@ -164,8 +165,8 @@ fn number_duplicates(names: Vec<String>) -> Vec<String> {
     names.into_iter().map(make_unique).collect()
 }
 
-/// The text as a name for a run file. Of an ARN such as `arn:aws:eks:eu-west-1:1234:cluster/east`, only the
-/// last part is used.
+/// Converts `text` to a cluster name that is valid in a run file. For an ARN such as
+/// `arn:aws:eks:eu-west-1:1234:cluster/east`, only the last segment is used.
 fn sanitize_name(text: &str) -> String {
     let last_segment = text.trim_end_matches('/').rsplit('/').next().unwrap_or_default();
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');

@@ -14,7 +14,7 @@ pub use crate::compat::run_file_disk_names::*;
 use crate::support::error::Error;
 use crate::support::files::{MAX_TEXT, read};
 
-/// What to check on this host.
+/// Which of the paths in a run file to check on this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PathChecks {
     /// Suites and their working directories.
@@ -41,13 +41,13 @@ impl PathChecks {
             | MentionedResource::DockerConfig { .. } => self.suites,
             MentionedResource::Kubeconfig { .. } => self.kubeconfigs,
             MentionedResource::Results { .. } => self.results,
-            // Its suite is fetched later.
+            // A release's suite is fetched later.
             MentionedResource::Release { .. } => false,
         }
     }
 }
 
-/// Checks what a run file names. Its relative paths begin at `directory`.
+/// Checks the paths that a run file mentions. Relative paths are resolved against `directory`.
 pub fn check(mentions: &[Mention], directory: &Path, path_checks: PathChecks) -> Vec<Diagnostic> {
     let mut servers = SeenApiServers::default();
     let selected = mentions.iter().filter(|mention| path_checks.covers(&mention.what));
@@ -119,7 +119,7 @@ fn check_work_dir(path: &Path) -> Result<(), Error> {
     }
 }
 
-/// The suite makes a secret of the file in every namespace. A cluster refuses one without `auths`.
+/// The suite creates a Secret from this file in every namespace. The API server rejects one without `auths`.
 fn check_docker_config(path: &Path) -> Result<(), Error> {
     let expected =
         || format!("expected a Docker config file with registry credentials at {}", path.display());
@@ -148,8 +148,8 @@ fn check_results(path: &Path) -> Result<(), Error> {
 struct SeenApiServers(BTreeMap<Server, (String, usize)>);
 
 impl SeenApiServers {
-    /// Refuses a cluster that has two names, because two sessions would use it at once. Two addresses of the
-    /// same cluster are found only when workers ask for its identity.
+    /// Rejects a cluster that has two names, because the suite would run on it twice at once. Two addresses of the same
+    /// cluster are detected only later, when workers read its identity.
     fn add(&mut self, server: Server, cluster: &str, line: usize) -> Result<(), Error> {
         let Some((first, first_line)) = self.0.get(&server) else {
             self.0.insert(server, (cluster.to_owned(), line));
@@ -184,8 +184,8 @@ users:
 - {name: me, user: {token: secret}}
 ";
 
-    /// What is found in a run file with these results and clusters of its only target: line, column,
-    /// code, and text.
+    /// Checks a run file with this results directory and one target with these clusters. Returns each finding's line,
+    /// column, and text, including its code.
     fn check_run_file(
         results: &str,
         clusters: &[&str],

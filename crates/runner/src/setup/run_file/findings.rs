@@ -1,4 +1,5 @@
-//! Findings about run files and product files.
+//! Builds and reports diagnostics (also called findings) for run files, and for the `PRODUCT.yaml` of conformance
+//! submissions.
 
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, Place, Severity};
 use multibeam_text::sanitize_line;
@@ -7,10 +8,10 @@ pub use crate::compat::run_file_findings_names::*;
 use crate::support::error::{Error, Findings};
 use crate::support::notice::{Notice, Notices};
 
-/// Gives the content of a file that can be used, and sends its warnings.
+/// Returns the parsed content of a valid file, and sends its warnings.
 ///
 /// # Errors
-/// When there is no content: the error has all findings.
+/// When `content` is `None`. The error has all diagnostics.
 pub fn require_valid<T>(
     content: Option<T>,
     diagnostics: Diagnostics,
@@ -19,7 +20,7 @@ pub fn require_valid<T>(
     require_valid_with_findings(content, diagnostics.into(), notices)
 }
 
-/// Like [`require_valid`], for findings that need not be in a file.
+/// Like [`require_valid`], but also accepts diagnostics that have no position in a file.
 pub(crate) fn require_valid_with_findings<T>(
     content: Option<T>,
     diagnostics: Findings,
@@ -30,7 +31,7 @@ pub(crate) fn require_valid_with_findings<T>(
     Ok(content)
 }
 
-/// Makes a finding of a text. The first line may end with a hint; the other lines are foreign output.
+/// Builds a diagnostic from a text. The first line may end with a hint; the other lines are output of another process.
 pub fn finding(position: &Place, severity: Severity, code: Code, text: &str) -> Diagnostic {
     let mut lines = text.lines();
     let first_line = lines.next().unwrap_or_default();

@@ -1,5 +1,5 @@
-//! The run file that stands for the flags of `run`, `plan`, and `list`. Its text is read like any other run
-//! file, and `--save` keeps it.
+//! Generates a run file from the flags of `run`, `plan`, and `list`. The text is parsed like any other run file, and
+//! `--save` writes it to disk.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,22 +12,23 @@ use multibeam_text::version::ClusterVersion;
 
 use crate::support::error::Findings;
 
-/// What the flags describe.
+/// The run that the flags describe.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct RunFromFlags {
-    /// The suite; `None` for that of each cluster's own release.
+    /// The suite; `None` to use the suite of each cluster's release.
     pub(crate) suite: Option<Suite>,
-    /// Where the images are.
+    /// The registry, archive, or directory with the images.
     pub(crate) registry: Option<String>,
-    /// Whether `registry` is an archive or a directory, which does not have the images of the specs.
+    /// Whether `registry` is an archive or a directory. It then supplies only the suite, not the images that specs
+    /// pull.
     pub(crate) is_registry_local: bool,
-    /// The selection, if it has a name.
+    /// The named selection of specs, from `--mode`.
     pub(crate) mode: Option<Mode>,
-    /// Go regular expressions.
+    /// Go regular expressions for the specs to run.
     pub(crate) focus: Vec<String>,
     /// Whether the user has given the focus.
     pub(crate) has_explicit_focus: bool,
-    /// Go regular expressions.
+    /// Go regular expressions for the specs to skip.
     pub(crate) skip: Vec<String>,
     pub(crate) settings: VerbatimSettings,
     /// Suite processes per worker.
@@ -67,19 +68,19 @@ pub(crate) enum Suite {
     Release(String),
 }
 
-/// A cluster, and what it said about itself.
+/// A cluster and the version that it reported.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
 pub(crate) struct ClusterEntry {
     pub(crate) name: String,
     pub(crate) kubeconfig: Option<String>,
     pub(crate) context: Option<String>,
-    /// What it runs, if it was asked.
+    /// The cluster's version, if it was queried.
     pub(crate) version: Option<ClusterVersion>,
-    /// The release of the suite for that, such as `v1.36.2`.
+    /// The suite release for that version, such as `v1.36.2`.
     pub(crate) release: Option<String>,
 }
 
-/// The text of a run file that stands for flags.
+/// A run file that was generated from flags.
 #[derive(Debug, Default)]
 pub(crate) struct GeneratedFile {
     lines: Vec<Line>,
@@ -87,7 +88,7 @@ pub(crate) struct GeneratedFile {
 
 #[derive(Debug)]
 struct Line {
-    /// The flag that the line stands for, as a message names it; empty if there is none.
+    /// The flag that produced this line, as shown in messages; empty if there is none.
     flag: String,
     text: String,
 }
@@ -95,7 +96,7 @@ struct Line {
 // === impl RunFromFlags ===
 
 impl RunFromFlags {
-    /// The clusters of each target. Clusters of one version share one.
+    /// Groups the clusters into targets. Clusters with the same version share a target.
     pub(crate) fn targets(&self) -> BTreeMap<String, Vec<&ClusterEntry>> {
         let mut targets: BTreeMap<String, Vec<&ClusterEntry>> = BTreeMap::new();
         for cluster in &self.clusters {
@@ -115,7 +116,8 @@ impl RunFromFlags {
         }
     }
 
-    /// Why clusters that differ only in their vendor's build do not share the specs, and how they can.
+    /// A note for clusters whose versions differ only in the vendor's build. It explains why each runs all specs, and
+    /// how to make them share the specs.
     pub(crate) fn note_on_differing_builds(&self) -> Option<String> {
         let versions = || {
             self.clusters
@@ -148,7 +150,7 @@ impl RunFromFlags {
         filters.collect()
     }
 
-    /// The run file.
+    /// Generates the run file.
     pub(crate) fn generate(&self) -> GeneratedFile {
         let mut file = GeneratedFile::default();
         file.add("", "apiVersion: multibeam.dev/v1");
@@ -179,7 +181,7 @@ impl RunFromFlags {
             file.add("--plugin", "plugins:");
         }
         for path in &self.plugins {
-            // A path has no references, and JSON is YAML.
+            // Plugin paths need no `${...}` escaping, and a JSON string is valid YAML.
             file.add("--plugin", format!("  - path: {}", serde_json::Value::from(path.as_str())));
             let timeout = self.plugin_timeout;
             timeout.inspect(|limit| file.add("--plugin-timeout", format!("    timeout: {limit}")));
@@ -236,7 +238,8 @@ impl RunFromFlags {
                 file.add("", format!("  {key}:"));
             }
             for value in values {
-                // An argument may be a secret, and findings name it anyway.
+                // Record the flag only for filters. A suite argument may contain a secret, and diagnostics already name
+                // the argument.
                 let is_filter = key != "args";
                 let flag = is_filter.then(|| with_value(&format!("--{key}"), value));
                 file.add(flag.unwrap_or_default(), format!("    - {}", yaml_scalar(value)));
@@ -277,13 +280,14 @@ impl GeneratedFile {
         self.lines.iter().flat_map(|line| [&line.text, "\n"]).collect()
     }
 
-    /// Turns findings about its lines, which the user has never seen, into findings about the flags.
+    /// Turns findings about generated lines, which the user has never seen, into findings about the flags.
     pub(crate) fn attribute_to_flags(&self, diagnostics: &Diagnostics) -> Findings {
         let mut messages = Vec::from_iter(diagnostics.items.iter().map(|item| {
             let line = self.lines.get(item.line - 1).filter(|line| !line.flag.is_empty());
             let flag = line.map(|line| format!("{}: ", line.flag)).unwrap_or_default();
             let hint = item.hint.as_ref().map(|hint| format!(" (hint: {hint})"));
-            // The flag takes the place of the key with which a message begins, and a quote that of the carets.
+            // Replace the run file key at the start of the message with the flag. Quote the offending text, because
+            // there is no line to underline.
             let key_and_text = item
                 .message
                 .split_once(": ")
@@ -313,12 +317,12 @@ fn target_name_for_binary(path: &str) -> String {
     match name.trim_matches(['-', '_']) {
         "" => "suite".to_owned(),
         name if is_target_name(name) => name.to_owned(),
-        // A run has a file or directory with this name.
+        // The name is reserved for a file or directory in a run's results.
         name => format!("{name}-suite"),
     }
 }
 
-/// A string as YAML reads it back, whatever is in it. References are not replaced.
+/// Quotes any string as a YAML scalar, and escapes `${...}` so that it is not expanded.
 fn yaml_scalar(text: &str) -> String {
     let text = text.replace("${", "$${");
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "._/-".contains(c);
@@ -330,7 +334,7 @@ fn yaml_scalar(text: &str) -> String {
     if needs_no_quotes {
         text
     } else if text.chars().any(char::is_control) {
-        // Strings of JSON are strings of YAML.
+        // A JSON string is valid YAML.
         serde_json::Value::from(text).to_string()
     } else {
         format!("'{}'", text.replace('\'', "''"))

@@ -1,5 +1,5 @@
-//! Kubeconfigs in two special cases: those of an earlier run, whose run file may be gone, and those of a run
-//! for a coordinator service, whose workers have their own.
+//! Handles kubeconfigs in two special cases: an earlier run, whose run file may no longer exist, and a run on services,
+//! whose workers have their own kubeconfigs.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! From the path of a run file to a run that can be started.
+//! Loads a run file: parses it, validates it, and resolves its paths.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -28,11 +28,11 @@ use crate::support::notice::{Notice, Notices};
 pub struct LoadedRunFile {
     /// The run that it describes. Paths are absolute.
     pub run: RunSpec,
-    /// The targets whose suite is that of a release, which has to be fetched before the run can start.
+    /// The targets that use the suite of a Kubernetes release, which must be fetched before the run can start.
     pub releases: Vec<TargetRelease>,
     /// The registry from which the specs get their images, if it is not the official one.
     pub mirror: Option<String>,
-    /// Where the audit events of its clusters are. The path of a log is absolute.
+    /// The source of the clusters' audit events. The path of a log is absolute.
     pub coverage: Option<Coverage>,
     /// The plugins of the run. Their paths are absolute.
     pub plugins: PluginList,
@@ -43,7 +43,7 @@ pub struct LoadedRunFile {
     /// The files and directories that it names, with their positions.
     pub(crate) mentions: Vec<Mention>,
     pub(crate) options: Options,
-    /// The names of its targets, including those of other jobs.
+    /// The names of all targets in the file, including those that `--target` excludes.
     pub(crate) all_targets: BTreeSet<String>,
     /// Whether a suite has `release` or `registry`.
     pub(crate) names_release: bool,
@@ -51,32 +51,32 @@ pub struct LoadedRunFile {
     pub(crate) skips: BTreeMap<String, Vec<SkipWithReason>>,
     /// The names of the targets whose suites were fetched from Kubernetes' own registry.
     pub(crate) official_suites: BTreeSet<String>,
-    /// The flags that select its specs, if flags stand for the file.
+    /// The flags that select the specs, if the file was generated from flags.
     pub(crate) filter_flags: Vec<String>,
-    /// The warning that a certified run selects all specs. It waits until they are counted.
+    /// The warning that a certified run selects all specs. It is deferred until the specs are counted.
     whole_suite_warning: Option<Diagnostic>,
 }
 
-/// A target with the suite of a release.
+/// A target that uses the suite of a Kubernetes release.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetRelease {
     /// The index of the target.
     pub target: usize,
     /// The release, such as `v1.36.2`.
     pub release: String,
-    /// Where its conformance image is; `None` for the official registry. Paths are absolute.
+    /// The registry or absolute path with the conformance image; `None` for the official registry.
     pub registry: Option<String>,
 }
 
 // === impl LoadedRunFile ===
 
 impl LoadedRunFile {
-    /// The results directory: that of the location, or else from the run file.
+    /// The results directory from `location` if it sets one, or else from the run file.
     pub fn results_at<'a>(&'a self, location: &'a Location) -> &'a Path {
         location.results.as_deref().unwrap_or(&self.results_dir)
     }
 
-    /// Sends the warning that [`require_valid_run_file`] has held back, with `counts` after its message.
+    /// Sends the warning that [`require_valid_run_file`] deferred, with `counts` appended.
     pub(crate) fn warn_of_whole_suite(&self, counts: &str, notices: &Notices) {
         if let Some(mut warning) = self.whole_suite_warning.clone() {
             warning.message += counts;
@@ -85,7 +85,7 @@ impl LoadedRunFile {
     }
 }
 
-/// The content of a file that may be a run file or a product file.
+/// The content of a file that may be a run file, or the `PRODUCT.yaml` of a conformance submission.
 #[derive(Debug)]
 pub struct Source {
     /// The name of the file, for findings about it.
@@ -99,7 +99,7 @@ pub struct Source {
 /// Reads and checks a run file, and sends its warnings. A mode may select the specs.
 ///
 /// # Errors
-/// When the file cannot be read or has mistakes.
+/// When the file is unreadable or invalid.
 pub fn load(
     path: &Path,
     mode: Option<Mode>,
@@ -112,7 +112,7 @@ pub fn load(
 /// Checks a run file that was already read, and sends its warnings.
 ///
 /// # Errors
-/// When it has mistakes.
+/// When the file is invalid.
 pub fn load_source(
     source: Source,
     mode: Option<Mode>,
@@ -142,7 +142,8 @@ pub(crate) fn load_single_target(
     })
 }
 
-/// Like [`require_valid`], for a command that goes on to read the specs if the suites are on this host.
+/// Returns the run file if it is valid, and sends its warnings. If the specs will be listed on this host, the warning
+/// about selecting all specs is deferred until they are counted.
 pub(crate) fn require_valid_run_file(
     mut run_file: Option<LoadedRunFile>,
     mut diagnostics: Diagnostics,
@@ -207,7 +208,7 @@ fn examine_contents(
     // Pods have the suite in their image.
     let in_pods = analysis.run.as_ref().is_some_and(|file| file.pods.is_some());
     let path_checks = PathChecks { suites: path_checks.suites && !in_pods, ..path_checks };
-    // The table of keys knows only the types of values.
+    // The run file parser checks only the types of option values.
     let invalid_options =
         scalars.iter().filter(|_| analysis.run.is_some()).filter_map(|(key, value, position)| {
             let error = Options::from_entries([(key.clone(), value.clone())]).err()?;
@@ -270,7 +271,7 @@ fn releases(file: &RunFile, directory: &Path) -> Vec<TargetRelease> {
 // === impl Source ===
 
 impl Source {
-    /// A text that was written by this program. Its relative paths begin where the file of this name would be.
+    /// Wraps a generated run file. Its relative paths are resolved as if it were stored at `name`.
     ///
     /// # Errors
     /// When the working directory cannot be found.
@@ -280,7 +281,7 @@ impl Source {
         Ok(Self { name, bytes: text.into_bytes(), directory })
     }
 
-    /// Reads a file. `-` is standard input, whose relative paths begin at the working directory.
+    /// Reads a file. `-` is standard input, whose relative paths are resolved against the working directory.
     ///
     /// # Errors
     /// When it cannot be read.

@@ -1,5 +1,5 @@
-//! Where a run comes from. If that is a run file, findings about the suites and kubeconfigs that it names are
-//! shown with their lines.
+//! Attaches run file positions to findings (errors and warnings) about suites and kubeconfigs, if the run comes from a
+//! run file.
 
 use multibeam_runfile::{Code, Diagnostic, Diagnostics, MentionedResource, Place, Severity};
 
@@ -13,7 +13,7 @@ use crate::support::notice::{Notice, Notices};
 pub enum Origin<'a> {
     /// A run file that was just read.
     RunFile(&'a LoadedRunFile),
-    /// An earlier run, whose run file may be gone, or code.
+    /// An earlier run, whose run file may no longer exist, or a specification built in code.
     EarlierRun,
 }
 
@@ -45,10 +45,10 @@ impl<'a> Origin<'a> {
         mention.map(|mention| &mention.place)
     }
 
-    /// Fails if there are mistakes.
+    /// Fails unless `errors` is empty.
     ///
     /// # Errors
-    /// With all mistakes.
+    /// One error that contains all of `errors`.
     pub(crate) fn fail_if_any(
         self,
         code: Code,

@@ -1,8 +1,8 @@
-//! Paths in a run file.
+//! Resolves relative paths in a run file.
 
 use std::path::{Component, Path, PathBuf};
 
-/// Resolves a path in a run file that lies in `directory`.
+/// Resolves `path` against `directory`, which contains the run file.
 pub(super) fn resolve_path(directory: &Path, path: &str) -> PathBuf {
     // Only "." is removed: ".." may lead through a symbolic link.
     directory.join(path).components().filter(|part| *part != Component::CurDir).collect()

@@ -1,4 +1,4 @@
-//! Translating a run file to the model's types.
+//! Converts a parsed run file into a `RunSpec`.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -16,10 +16,10 @@ use super::paths::resolve_path;
 /// The path of the suite in the official conformance image.
 pub(crate) const IMAGE_SUITE_PATH: &str = "/usr/local/bin/e2e.test";
 
-/// The limit for rules that say `off`. The model always needs a limit, so this is one that no spec reaches.
+/// The spec timeout for rules that say `off`. `RunSpec` always needs a limit, so this is one that no spec reaches.
 const NO_LIMIT: Duration = Duration::from_secs(100 * 365 * 86_400);
 
-/// The run that a run file describes. Its relative paths begin at `directory`, which is absolute.
+/// The run that a run file describes. Relative paths are resolved against `directory`, which is absolute.
 pub(super) fn run_spec(file: &RunFile, directory: &Path) -> RunSpec {
     let mut clusters = ClusterTable::default();
     let mut targets = Vec::with_capacity(file.targets.len());
@@ -59,7 +59,7 @@ fn absolute_string(directory: &Path, path: &str) -> String {
 fn suite_spec(suite: &Suite, images: &Images, directory: &Path) -> SuiteSpec {
     SuiteSpec {
         binary: match suite.binary.as_str() {
-            // The path in the official image, where workers have it. A release that is fetched replaces it.
+            // Default to the path in the official image. Fetching a release's suite replaces it.
             "" => IMAGE_SUITE_PATH.to_owned(),
             path => absolute_string(directory, path),
         },
@@ -136,7 +136,7 @@ fn duration(human: HumanDuration) -> Duration {
 #[derive(Default)]
 struct ClusterTable {
     table: Vec<ClusterSpec>,
-    /// Index in the table.
+    /// Each cluster's index in `table`, by name.
     index_by_name: BTreeMap<String, u32>,
 }
 

@@ -1,5 +1,4 @@
-//! The arguments that people give `e2e.test` on a command line. Those for which a run has settings of its own are
-//! moved there.
+//! Parses the arguments that users pass to `e2e.test`, and extracts those that correspond to run settings.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,9 +10,9 @@ use crate::support::error::Error;
 /// The settings in the arguments of a suite.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Arguments {
-    /// Patterns of `--ginkgo.focus`, also empty ones.
+    /// The patterns of `--ginkgo.focus`, including empty ones.
     pub focus: Vec<String>,
-    /// Patterns of `--ginkgo.skip`, also empty ones.
+    /// The patterns of `--ginkgo.skip`, including empty ones.
     pub skip: Vec<String>,
     /// The last `--ginkgo.label-filter`, which may be empty.
     pub label_filter: Option<String>,
@@ -28,10 +27,10 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    /// Sorts the arguments of a suite.
+    /// Splits a suite's arguments into run settings and the rest.
     ///
     /// # Errors
-    /// When a value is wrong.
+    /// When a value is invalid.
     pub fn of(args: &[String]) -> Result<Self, Error> {
         let mut rest: Vec<String> = Vec::new();
         for arg in args {
@@ -43,7 +42,7 @@ impl Arguments {
                 _ => rest.push(arg.clone()),
             }
         }
-        // Suite processes never use colours, and run once.
+        // Drop flags that have no effect: suite processes never use colors, and run once.
         take_switch(&mut rest, &["ginkgo.no-color", "ginkgo.noColor"]);
         rest.retain(|arg| arg.trim_start_matches('-') != "test.count=1");
         let ginkgo_timeout =
@@ -74,21 +73,23 @@ fn take_last_value<T>(
     take(args, &[name]).pop().map(|text| parse(&text).ok_or_else(|| invalid(text))).transpose()
 }
 
-/// Offers `replace` each value that names a file or directory, and its absolute path. Relative ones begin at `base`.
+/// Calls `replace` with each value that names an existing file or directory, and with its absolute path. Relative paths
+/// are resolved against `base`.
 pub(crate) fn replace_path_arguments(
     args: &mut [String],
     base: &Path,
     mut replace: impl FnMut(&Path, String) -> Option<String>,
 ) {
     replace_values(args, |name, value| {
-        // The files of Ginkgo and Go are patterns or outputs. A plain word is a file only by chance.
+        // Paths in Ginkgo's and Go's flags are patterns or outputs. A value without `/` or `.` matches a file only by
+        // chance.
         let may_be_input = !name.starts_with("ginkgo.") && !name.starts_with("test.");
         let path = (may_be_input && value.contains(['/', '.'])).then(|| base.join(value))?;
         replace(Path::new(value), resolve_existing(&path)?)
     });
 }
 
-/// The absolute path of something that exists, without `..` and with its own name.
+/// The absolute path of an existing file or directory. Only the parent is canonicalized, so a symlink keeps its name.
 pub(crate) fn resolve_existing(path: &Path) -> Option<String> {
     let path = std::path::absolute(path).ok().filter(|path| path.exists())?;
     let resolved = match (path.parent(), path.file_name()) {

@@ -1,4 +1,4 @@
-//! The directory in which discovery caches what it finds, for all runs of a user.
+//! Locates the per-user cache directory, which holds downloaded suites and their spec lists.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder};
@@ -13,8 +13,8 @@ use crate::support::notice::Notices;
 
 static CACHE_DIR: OnceLock<PathBuf> = OnceLock::new();
 
-/// The cache directory. If the usual one cannot be used, it is a temporary directory, and a note is sent
-/// once. Discovery is then only repeated after a restart of the host.
+/// The cache directory. If the default is unusable, this falls back to a temporary directory, and sends a note once.
+/// The cache then lasts until the host restarts.
 pub fn directory(notices: &Notices) -> PathBuf {
     let find = || {
         let default_dir = xdg_cache_dir(|name| std::env::var_os(name));
@@ -40,7 +40,7 @@ fn xdg_cache_dir(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf>
     Some(base.join("multibeam"))
 }
 
-/// The usual directory if it is writable; else a directory in `temp_root`, and a note about it.
+/// The default directory if it is writable; else a directory in `temp_root`, and a note about it.
 fn choose_directory(
     default_dir: Option<PathBuf>,
     temp_root: &Path,
@@ -58,7 +58,7 @@ fn choose_directory(
     let fallback = temp_root.join(format!("multibeam-{user}"));
     let fallback = match ensure_private_dir(&fallback, user) {
         Ok(()) => fallback,
-        // It belongs to somebody else, so it cannot be trusted.
+        // The directory may belong to another user, so it cannot be trusted.
         Err(_) => create_unique_dir(temp_root, user),
     };
     let note = format!(
@@ -79,19 +79,19 @@ fn create_unique_dir(temp_root: &Path, user: Uid) -> PathBuf {
         let created = DirBuilder::new().mode(0o700).create(&directory);
         (directory, created)
     });
-    // If no directory can be made, nothing is cached.
+    // If no directory can be created, nothing is cached.
     let first_free = attempts.find(|(_, created)| !is_taken(created));
     first_free.map(|(directory, _)| directory).unwrap_or_default()
 }
 
-/// Makes a directory, and checks that this user can write to it.
+/// Creates a directory, and checks that this user can write to it.
 fn ensure_writable(directory: &Path) -> io::Result<()> {
     multibeam_files::create_private_dir(directory)?;
     access(directory, AccessFlags::W_OK | AccessFlags::X_OK).map_err(io::Error::from)
 }
 
-/// Makes a directory that only this user can write to, or checks that an existing one is like that: in a
-/// directory for everybody, somebody else may have made it.
+/// Creates a directory that only this user can write to. An existing one is checked, because another user may have
+/// created it in a shared parent.
 pub(crate) fn ensure_private_dir(directory: &Path, user: Uid) -> io::Result<()> {
     match DirBuilder::new().mode(0o700).create(directory) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),

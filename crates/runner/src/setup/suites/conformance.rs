@@ -1,4 +1,4 @@
-//! The images that conformance specs need. The list of a suite also has those of all other specs.
+//! Filters a suite's image list down to the images that conformance specs need.
 
 use std::path::Path;
 

@@ -1,5 +1,5 @@
-//! Discovering the suites of a run before it starts. Problems show at once, and the workers in this program use
-//! the result.
+//! Discovery: lists the specs of a run's suites before it starts. This reveals problems early, and the workers in this
+//! process reuse the result.
 
 use std::time::{Duration, Instant};
 
@@ -28,7 +28,7 @@ const MAX_NAMED_TARGETS: usize = 5;
 /// A suite, and the indices of the targets that use it.
 pub type SuiteWithTargets<'a> = (&'a SuiteSpec, Vec<usize>);
 
-/// Each different suite once, with its targets.
+/// Groups targets by their suite.
 pub fn group_targets_by_suite<'a>(
     run: &'a RunSpec,
     targets: &[usize],
@@ -44,7 +44,7 @@ pub fn group_targets_by_suite<'a>(
     groups
 }
 
-/// Discovers every suite, several at once, and gives the results in the same order.
+/// Discovers the suites concurrently, and returns the results in the same order.
 ///
 /// # Errors
 /// When suites cannot be used. The error names all of them.
@@ -110,7 +110,7 @@ pub async fn discover_all(
     Ok(discoveries)
 }
 
-/// Says how many specs of the suites without a filter are not conformance tests, for the end of a message.
+/// A message suffix that says how many specs of each unfiltered suite are not conformance tests.
 fn non_conformance_counts(
     run: &RunSpec,
     suites: &[SuiteWithTargets<'_>],
@@ -136,7 +136,7 @@ fn non_conformance_counts(
     counts.collect()
 }
 
-/// Discovers the suites of all targets. Each comes with the indices of its targets.
+/// Lists the specs of all targets' suites. Returns each suite's target indexes and catalog (spec list).
 ///
 /// # Errors
 /// As [`discover_all`].
@@ -159,12 +159,10 @@ pub async fn has_nothing_to_run(suite: &SuiteSpec, notices: &Notices) -> bool {
     has_no_specs(&guard, suite, &cache::directory(notices)).await
 }
 
-/// A suite in a message.
 fn display_name(suite: &SuiteSpec) -> String {
     sanitize_line(&shown_path(&suite.binary))
 }
 
-/// Targets in a message.
 fn describe_targets(targets: &[&str]) -> String {
     match targets {
         [name] => format!("target {name}"),

@@ -1,4 +1,4 @@
-//! Chooses the release of the suite for the version of a cluster.
+//! Chooses which release of Kubernetes' e2e suite to run against a cluster, from the cluster's version.
 
 use std::time::Duration;
 
@@ -9,14 +9,14 @@ use multibeam_text::version::ClusterVersion;
 use super::cache;
 use crate::support::notice::Notices;
 
-/// How long to look for another patch release. If the source is that slow, the download of the suite says why.
+/// How long to look for another patch release. A timeout is ignored, because the download then reports the problem.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Patch numbers from this one on are those of a vendor's long-term support. Kubernetes has no images for them.
+/// Patch numbers from this one up belong to a vendor's long-term support builds. Kubernetes has no images for them.
 const FIRST_VENDOR_PATCH: u16 = 100;
 
-/// The cluster's own release if the source has its suite, or else the newest patch of the release that it serves.
-/// `None` if its version names no release.
+/// Returns the cluster's exact release if `source` has a suite for it, or else the newest patch of the minor release
+/// that the cluster serves. `None` if `version` names no release.
 pub(crate) async fn choose_suite_release(
     version: &ClusterVersion,
     source: &SuiteSource,

@@ -1,4 +1,4 @@
-//! The suite of a release, and the images that a suite uses.
+//! Downloads the suite of a Kubernetes release, and lists the images that a suite uses.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -21,18 +21,18 @@ use crate::support::notice::{Notice, Notices};
 
 /// The images that a suite uses.
 pub struct SuiteImageList {
-    /// The images that the specs pull, in order.
+    /// The images that the specs pull, sorted.
     pub images: Vec<String>,
-    /// The images that the suite expects to be missing or private.
+    /// The images that must not be mirrored, because the suite expects them to be missing or private.
     pub untouched: Vec<String>,
 }
 
-/// The place that the environment names for suites. It counts where no flag or run file names one.
+/// The suite source in `MULTIBEAM_REGISTRY`. A flag or a run file takes precedence.
 pub(super) fn registry_variable() -> Option<String> {
     std::env::var("MULTIBEAM_REGISTRY").ok().filter(|registry| !registry.is_empty())
 }
 
-/// Where suites come from: the place that is named, or else the usual one.
+/// The source of suites: `registry`, or else `MULTIBEAM_REGISTRY`, or else the official registry.
 ///
 /// # Errors
 /// When that is neither a registry nor a path.
@@ -40,7 +40,7 @@ pub fn suite_source(registry: Option<&str>) -> Result<SuiteSource, ImageError> {
     SuiteSource::parse(registry.or(registry_variable().as_deref()).unwrap_or(OFFICIAL_REGISTRY))
 }
 
-/// Gets the suite of a release, and shows how far it is.
+/// Downloads the suite of a release, and reports progress.
 ///
 /// # Errors
 /// When the suite cannot be downloaded or unpacked.
@@ -78,7 +78,7 @@ pub async fn fetch_suite(
             .info(format_args!("got the suite of {release} from {}", sanitize_line(&files.image)));
     }
     if suite_tag(&files.image).is_none_or(|tag| tag == release) {
-        // Binaries in a user's folder can change at any time.
+        // Binaries in a user's directory can change at any time.
         let is_unchanged = files.cached && binaries_dir(source).is_none();
         required::cache_list(
             &files.e2e_test,
@@ -92,18 +92,18 @@ pub async fn fetch_suite(
     Ok(files)
 }
 
-/// Whether a suite is from Kubernetes' own registry. What any other place has may be a vendor's build.
+/// Whether a suite is from Kubernetes' own registry. Any other source may hold a vendor's build.
 pub(crate) fn is_official_suite(files: &SuiteFiles, release: &str) -> bool {
     files.image == conformance_image_name(OFFICIAL_REGISTRY, release)
 }
 
-/// A suite whose images are listed or copied.
+/// A suite binary and the conformance image that contains it, for commands that list or copy images.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct SuiteWithOrigin {
-    /// Its binary.
+    /// The path of the suite binary.
     pub binary: PathBuf,
-    /// Where its conformance image is, and the tag of that. `None` if its release is unknown.
+    /// The source and tag of the suite's conformance image. `None` if its release is unknown.
     pub origin: Option<(SuiteSource, String)>,
 }
 
@@ -120,7 +120,8 @@ impl SuiteWithOrigin {
         Ok(Self { binary: binary.to_owned(), origin })
     }
 
-    /// The suite with a tag. `from` takes the place of the official registry if it has the suite.
+    /// Fetches the suite of release `tag`. If the archive or directory `from` contains that suite, it is used instead
+    /// of the official registry.
     ///
     /// # Errors
     /// When it cannot be fetched, or is of another release.
@@ -147,7 +148,8 @@ impl SuiteWithOrigin {
             let files = download(&source, tag, notices).await?;
             (source, files)
         };
-        // A tag can be wrong, and a folder with binaries or a single image without a tag is taken for any release.
+        // Verify the release: a tag can be wrong, and a directory of binaries or a single untagged image is accepted
+        // for any release.
         let actual = query_suite_release(&files.e2e_test).await?;
         if let Some(actual) = actual.filter(|actual| Minor::parse(actual) != Minor::parse(tag)) {
             let image = sanitize_line(&files.image);
@@ -159,16 +161,16 @@ impl SuiteWithOrigin {
         Ok(Self { binary: files.e2e_test, origin: Some((source, tag)) })
     }
 
-    /// The name of its conformance image.
+    /// The name of the suite's conformance image.
     ///
     /// # Errors
-    /// When an archive or a directory lacks it.
+    /// When the source is an archive or a directory that lacks the image.
     pub fn image(&self, cache: &Path) -> Result<Option<String>, ImageError> {
         self.origin.as_ref().map(|(source, tag)| suite_image(source, tag, cache)).transpose()
     }
 }
 
-/// Says what else a user can do if a suite cannot be downloaded.
+/// Adds a hint to a download error.
 fn with_hint(error: ImageError) -> Error {
     let hint = match &error {
         ImageError::Unreachable { why, .. } if !why.contains("(hint: ") => {
@@ -185,7 +187,7 @@ fn with_hint(error: ImageError) -> Error {
 /// Asks a suite which images it uses.
 ///
 /// # Errors
-/// When it does not tell.
+/// When the suite does not list any.
 pub async fn list_suite_images(suite: &Path) -> Result<SuiteImageList, Error> {
     let output = query_suite(suite, "--list-images").await?;
     let text = String::from_utf8_lossy(&output.bytes);
@@ -201,7 +203,7 @@ pub async fn list_suite_images(suite: &Path) -> Result<SuiteImageList, Error> {
     Ok(SuiteImageList { images, untouched })
 }
 
-/// The release that a suite is from, if it knows.
+/// The Kubernetes release that a suite reports with `--version`, if any.
 ///
 /// # Errors
 /// When it cannot be started.

@@ -1,4 +1,4 @@
-//! What the nodes of a cluster have to pull for the conformance specs.
+//! Determines the images that a cluster's nodes must pull for the conformance specs.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -20,7 +20,8 @@ use crate::support::notice::Notices;
 /// How many images a file may name. All suites of Kubernetes together have about a hundred.
 const MAX_IMAGES: usize = 1000;
 
-/// The images that the command line names.
+/// Collects the images from the command line: `images`, the conformance images of `suite`, and the lines of the file
+/// `list`.
 ///
 /// # Errors
 /// When a suite does not list its images, or a file has none.
@@ -48,11 +49,11 @@ pub async fn images_from_flags(
     Ok(images.into_iter().collect())
 }
 
-/// The images that each cluster needs: for its suites in the run file, or else for that of its release.
-/// `versions` has the version of each cluster, or `None` if it does not answer.
+/// The images that each cluster needs. They come from the cluster's suites in the run file, or else from the suite of
+/// the cluster's release. `versions` has each cluster's version, or `None` for an unreachable cluster.
 ///
 /// # Errors
-/// When a suite cannot be had, or does not list its images.
+/// When a suite cannot be fetched, or does not list its images.
 pub async fn images_by_cluster(
     release: Option<&str>,
     registry: Option<&str>,
@@ -108,10 +109,11 @@ async fn run_file_images(run_file: &LoadedRunFile, cluster: u32) -> Result<Vec<S
     mirrored(images.into_iter().collect(), run_file.mirror.as_deref())
 }
 
-/// The images for a release of Kubernetes. `registry` has its suite, and if it is no file, the images as well.
+/// The images for a Kubernetes release. `registry` supplies the suite and, unless it is a local path, also mirrors the
+/// images.
 ///
 /// # Errors
-/// When the suite cannot be had.
+/// When the suite cannot be fetched.
 async fn release_images(
     release: &str,
     registry: Option<&str>,
@@ -130,7 +132,7 @@ fn mirrored(images: Vec<String>, mirror: Option<&str>) -> Result<Vec<String>, Er
     Ok(planned.into_iter().map(|image| image.to).collect())
 }
 
-/// The logins of the first target in a run file that has some.
+/// The registry credentials of the first target in a run file that has any.
 ///
 /// # Errors
 /// When their file cannot be used.
@@ -143,7 +145,7 @@ pub fn secret_of(run_file: Option<&LoadedRunFile>) -> Result<Option<PullSecret>,
 /// Reads the file of `images.dockerConfig`.
 ///
 /// # Errors
-/// When it cannot be read, or has no logins.
+/// When the file cannot be read, or has no credentials.
 pub fn secret(path: &str) -> Result<PullSecret, Error> {
     PullSecret::parse(&read_text(Path::new(path))?).ok_or_else(|| {
         Error::input(format!("expected JSON with `auths` in {path}"))

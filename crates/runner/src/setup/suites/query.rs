@@ -14,26 +14,24 @@ use tokio::process::Command;
 
 use crate::support::error::Error;
 
-/// How long a suite may take to answer a question about itself.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The most bytes of an answer.
 const MAX_OUTPUT_BYTES: u64 = 4 << 20;
 
-/// What a suite printed.
+/// The stdout and the exit status of a suite.
 pub(super) struct QueryOutput {
     pub(super) bytes: Vec<u8>,
     pub(super) is_success: bool,
-    /// Whether it has ended as Go programs do after an unknown flag.
+    /// Whether the suite exited with status 2, as Go binaries do for an unknown flag.
     is_usage_error: bool,
 }
 
-/// Starts a suite with a flag that makes it print something and end.
+/// Runs a suite with a flag that makes it print something and exit.
 pub(super) async fn query_suite(suite: &Path, flag: &str) -> Result<QueryOutput, Error> {
     query_suite_with_env(suite, flag, &[]).await
 }
 
-/// Asks a suite as [`query_suite`] does, with more variables in its environment.
+/// Like [`query_suite`], with additional environment variables.
 pub(super) async fn query_suite_with_env(
     suite: &Path,
     flag: &str,
@@ -55,7 +53,7 @@ pub(super) async fn query_suite_with_env(
     Err(Error::input(failure))
 }
 
-/// Whether a suite has a flag. A Go program ends well at `-h`, unless it has refused a flag before.
+/// Whether a suite accepts a flag. A Go binary exits successfully at `-h`, unless it has rejected an earlier flag.
 pub(crate) async fn suite_accepts_flag(suite: &Path, name: &'static str) -> bool {
     let output = async |final_flag: &str| {
         let flag = format!("--{name}=");
@@ -67,7 +65,7 @@ pub(crate) async fn suite_accepts_flag(suite: &Path, name: &'static str) -> bool
     if tolerates_unknown_flags(suite).await {
         return output("-h").await.is_some_and(|output| output.is_success);
     }
-    // A list of no tests lets its `TestMain` come to the end.
+    // This suite must not exit early, so list no tests instead of passing `-h`. Its `TestMain` then runs to completion.
     file_contains_strings(suite, [name]).await == [true]
         && output("-test.list=^$").await.is_some_and(|output| !output.is_usage_error)
 }
@@ -80,9 +78,9 @@ async fn capture_output(
 ) -> io::Result<Option<QueryOutput>> {
     // A plain name would be looked for in PATH.
     let mut command = Command::new(std::path::absolute(suite)?);
-    // Ginkgo refuses this number before any node runs, in case a suite does not know the flag but runs.
+    // In case the suite ignores the flag and runs, this invalid total makes Ginkgo exit before any spec or hook.
     command.args(flags).arg("--ginkgo.parallel.total=0").kill_on_drop(true);
-    // With a mirror in the environment, it would print the names that the images have there.
+    // With a mirror in the environment, the suite would print the mirrored image names.
     command.env_remove("KUBE_TEST_REPO_LIST").env_remove("KUBE_TEST_REPO");
     command.envs(env.iter().copied());
     let mut child =

@@ -1,4 +1,4 @@
-//! Puts the suites of releases into the run that needs them.
+//! Resolves the Kubernetes releases that a run names to downloaded suite binaries, or to images for worker pods.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -55,7 +55,7 @@ pub async fn fetch(run_file: &mut LoadedRunFile, notices: &Notices) -> Result<()
     Ok(())
 }
 
-/// Puts the paths of a release's programs into the settings of a suite.
+/// Sets the paths of a release's `e2e.test` and `kubectl` in the settings of a suite.
 pub(crate) fn set_suite_paths(suite: &mut SuiteSpec, files: SuiteFiles) {
     suite.binary = files.e2e_test.to_string_lossy().into_owned();
     let is_kubectl_flag =
@@ -65,8 +65,8 @@ pub(crate) fn set_suite_paths(suite: &mut SuiteSpec, files: SuiteFiles) {
     }
 }
 
-/// The release of each target's suite, if it is on this host and knows one. A suite that cannot be started is
-/// reported by its discovery.
+/// The release of each target's suite, if the suite is on this host and reports one. A suite that cannot be started is
+/// reported later, when its specs are listed.
 pub(crate) async fn target_releases(run: &RunSpec) -> Vec<Option<String>> {
     let binaries = || run.targets.iter().map(|target| target.suite.binary.as_str());
     let queries = binaries().collect::<BTreeSet<_>>().into_iter().map(|binary| async move {
@@ -86,10 +86,11 @@ pub fn suite_release_for_cluster(
     releases[target].clone()
 }
 
-/// Makes worker pods use the images of the run's releases. `has_explicit_image` says that the command line names an image.
+/// Makes worker pods use the conformance images of the run's releases. Set `has_explicit_image` if the command line
+/// names an image.
 ///
 /// # Errors
-/// When a cluster would need two images, or the suite is where nodes cannot get it.
+/// When a cluster would need two images, or nodes cannot pull from the suite's source.
 pub(crate) fn use_pod_images(
     run_file: &mut LoadedRunFile,
     has_explicit_image: bool,

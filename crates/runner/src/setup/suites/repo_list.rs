@@ -1,4 +1,4 @@
-//! Registries of the user's own, as Kubernetes' suite takes them: a list in the file `KUBE_TEST_REPO_LIST`, or one
+//! Supports the custom registry settings of Kubernetes' suite: a list in the file `KUBE_TEST_REPO_LIST`, or a single
 //! repository for all images in `KUBE_TEST_REPO`.
 
 use std::collections::BTreeMap;
@@ -13,16 +13,16 @@ use crate::support::error::Error;
 use crate::support::files::read_text;
 use crate::support::notice::Notices;
 
-/// The variable that names the file with the list.
+/// The environment variable with the path of the registry list.
 pub const LIST: &str = "KUBE_TEST_REPO_LIST";
 
-/// The variable that names the one repository.
+/// The environment variable with the single repository for all images.
 pub const REPO: &str = "KUBE_TEST_REPO";
 
-/// How much of an image's name the suite keeps in its tag in the one repository.
+/// With a single repository, the suite puts up to this many characters of an image's name into its tag.
 const TAG_NAME_LENGTH: usize = 95;
 
-/// The length of the hash at the end of such a tag, with the dash before it.
+/// The length of the hash that the suite appends to a tag, including the leading dash.
 const TAG_HASH_LENGTH: usize = 17;
 
 /// Where the suite looks for its images.
@@ -57,10 +57,10 @@ impl Registries {
         }
     }
 
-    /// Where the images of a suite have to go. Those that keep their names are left out, with a note.
+    /// Plans where to copy each image of a suite. Images whose names do not change are omitted, with a note.
     ///
     /// # Errors
-    /// When the names in a repository are needed, and the suite does not tell them.
+    /// With a single repository, when the suite is missing or cannot be queried for the new names.
     pub async fn plan(
         &self,
         images: &[String],
@@ -92,11 +92,11 @@ impl Registries {
     }
 }
 
-/// Puts the user's registries into a run of this host, so that they also hold in worker pods, in the working
-/// directory of the suite, and after a resume.
+/// Copies the registry variables from the environment into a local run, so that they also apply in worker pods, in the
+/// suite's working directory, and after a resume.
 pub(crate) fn apply_environment(run: &mut RunSpec, notices: &Notices) -> Result<(), Error> {
     for suite in run.targets.iter_mut().map(|target| &mut target.suite) {
-        // A mirror in the run file goes before the environment.
+        // A mirror in the run file takes precedence over the environment.
         let has_mirror = suite.images.repo_list.is_some();
         for name in [LIST, REPO].into_iter().filter(|name| *name == REPO || !has_mirror) {
             if let Some(value) = non_empty_env(name) {
@@ -112,7 +112,7 @@ pub(crate) fn apply_environment(run: &mut RunSpec, notices: &Notices) -> Result<
         let Some(file) = file else { continue };
         match read_text(Path::new(file)) {
             Ok(list) => suite.images.repo_list = Some(list),
-            // The path may be one in the image of the pods, or begin at the suite's working directory.
+            // The path may exist only in the pods' image, or be relative to the suite's working directory.
             Err(error) => {
                 notices.warn(format_args!(
                     "{LIST} is passed to the suite unchecked: {}",
@@ -130,7 +130,8 @@ pub(crate) fn apply_environment(run: &mut RunSpec, notices: &Notices) -> Result<
     Ok(())
 }
 
-/// The busybox that the suite of a minor release uses, so that a mirror has it. `list` is the text of a list.
+/// The busybox image that the suite of a minor release uses, and that a mirror therefore has. `list` is the text of a
+/// registry list.
 pub(crate) fn busybox_image(minor: Option<(u32, u32)>, list: Option<&str>) -> String {
     let tag = if minor.is_some_and(|minor| minor < (1, 34)) { "1.36.1-1" } else { "1.37.0-1" };
     let list = list.and_then(|list| serde_saphyr::from_str(list).ok()).unwrap_or_default();
@@ -146,7 +147,7 @@ fn non_empty_env(name: &str) -> Option<String> {
     std::env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-/// Refuses a repository without a path, at which the suite would panic.
+/// Rejects a repository without a path, which would make the suite panic.
 fn check_repository(repository: &str) -> Result<(), Error> {
     repository.contains('/').then_some(()).ok_or_else(|| {
         Error::input(format!("expected a repository in {REPO}, got {repository:?}"))
@@ -154,7 +155,8 @@ fn check_repository(repository: &str) -> Result<(), Error> {
     })
 }
 
-/// The line of `listed` that stands for an image, or else its own name. A tag is `e2e-NUMBER-NAME-HASH`.
+/// Finds the new name of `image` among the lines of `listed`, or returns `image`. Tags have the form
+/// `e2e-NUMBER-NAME-HASH`.
 fn name_in_repository<'a>(image: &'a str, listed: &'a str) -> &'a str {
     let words = image.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
     let name = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");

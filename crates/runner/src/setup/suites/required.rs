@@ -1,4 +1,5 @@
-//! The lists of required tests that suites print. Those of new releases are kept in the cache.
+//! Caches the list of tests required for conformance, for Kubernetes releases that have no built-in list. Also checks
+//! whether a release is too old to certify.
 
 use std::collections::BTreeSet;
 use std::io::Write as _;
@@ -16,16 +17,17 @@ pub use crate::compat::suites_required_names::*;
 use crate::support::files::write_creating_dirs;
 use crate::support::notice::Notices;
 
-/// The lists that are known on this machine.
+/// The built-in and cached lists of required tests.
 pub fn required_test_lists() -> Lists {
     cache::directory_for_reading().map(|cache| Lists::in_cache(&cache)).unwrap_or_default()
 }
 
-/// Keeps the list of a suite that was fetched as that of a release, if it is of exactly that release. Whatever fails
-/// here is reported by those who need the list.
+/// Caches the list that a fetched suite prints, if the suite reports exactly `release`. Failures are ignored here, and
+/// reported where the list is needed.
 ///
-/// A vendor's build can call itself that too. So a list never replaces one with other tests. A suite that `is_unchanged`
-/// before is only asked if no list is kept, because each question takes seconds.
+/// A vendor's build can report the same release with fewer tests, so a cached list is kept if the new one lacks any of
+/// its tests. A suite that `is_unchanged` since an earlier fetch is queried only if no list is cached, because each
+/// query takes seconds.
 pub(super) async fn cache_list(
     suite: &Path,
     release: &str,
@@ -58,8 +60,8 @@ pub(super) async fn cache_list(
     }
 }
 
-/// What a diagnosis says of a cluster whose release can no longer be certified. The newest known release
-/// decides: if there is a newer one by now, a release can only be too old, not young enough.
+/// A finding if the cluster's release is too old to be certified. Age is measured from the newest release known here,
+/// so an outdated binary may miss a problem, but never reports a false one.
 pub fn release_too_old_finding(version: &str, certified: bool) -> Option<Finding> {
     let qualifying = qualifying_with(required_test_lists().newest());
     let (minor, oldest) = (Minor::parse(version)?, qualifying.first()?);

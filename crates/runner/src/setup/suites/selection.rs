@@ -1,4 +1,4 @@
-//! A run without a run file: a selection, and what the clusters say about themselves, become the text of one.
+//! Generates a run file from the command-line flags and the clusters' versions, for users who do not provide one.
 
 mod overrides;
 
@@ -30,20 +30,20 @@ use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 use crate::support::files::{read, write_new};
 use crate::support::notice::Notices;
 
-/// The name of the text in messages about it, if it is not saved.
+/// The name of the generated file in messages, unless it is saved.
 const GENERATED_FILE_NAME: &str = "flags";
 
-/// What a run is described for.
+/// What the generated run file will be used for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunFilePurpose {
     Run,
     /// Earlier failures will select the specs.
     Rerun,
-    /// Only the specs are wanted.
+    /// The specs are only listed.
     List,
 }
 
-/// How long a cluster may take to say which release it has.
+/// How long a cluster may take to report its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What to run, and where, without a run file. By default, the conformance suite of each cluster's own release.
@@ -63,7 +63,7 @@ pub struct Selection {
     pub label_filter: Option<String>,
     /// Labels for every target.
     pub labels: Vec<(String, String)>,
-    /// The name of the run and, if it has only one target, of that.
+    /// The name of the run. Also names the target if there is only one.
     pub name: Option<String>,
     /// How often Ginkgo runs a failing spec.
     pub flake_attempts: Option<u32>,
@@ -73,13 +73,14 @@ pub struct Selection {
     pub fail_fast: bool,
     /// Environment variables of the suite.
     pub env: Vec<(String, String)>,
-    /// Arguments of the suite, as people give them to `e2e.test`. Those that stand for a setting above, for a cluster,
-    /// or for the report directory are understood. Relative paths of files begin at the working directory.
+    /// Arguments for the suite, as given to `e2e.test`. Those that correspond to another field, a cluster, or the
+    /// report directory are applied as that setting. Relative file paths are resolved against the working directory.
     pub args: Vec<String>,
-    /// Suite processes per cluster, or [`AUTO_PROCESSES`]. That is the default for Kubernetes' suite, and 4 for others.
+    /// Suite processes per cluster, or [`AUTO_PROCESSES`]. The default is automatic for Kubernetes' suite, and 4 for
+    /// others.
     pub processes: Option<u32>,
-    /// Plugins. If nothing here selects a suite or its specs, only they run. [`Run::plugins`](crate::Run::plugins)
-    /// adds to them.
+    /// Sonobuoy plugins. If no field selects a suite or specs, only the plugins run.
+    /// [`Run::plugins`](crate::Run::plugins) adds more.
     pub plugins: Vec<PathBuf>,
     /// How long each plugin may take.
     pub plugin_timeout: Option<Duration>,
@@ -87,7 +88,7 @@ pub struct Selection {
     pub save: Option<PathBuf>,
 }
 
-/// Loads a run file or, without one, what the flags describe.
+/// Loads a run file, or generates one from `selection` if `file` is `None`.
 ///
 /// # Errors
 /// When the file or a flag is wrong, or a cluster cannot be asked for its release.
@@ -107,7 +108,7 @@ pub async fn load(
     Ok(run_file)
 }
 
-/// Does the work of [`load`]. A file that is saved gets the options too.
+/// Implements [`load`]. A file saved with `--save` also includes `options`.
 pub(crate) async fn load_or_generate(
     file: Option<&Path>,
     selection: &Selection,
@@ -125,7 +126,7 @@ pub(crate) async fn load_or_generate(
             examine(Source::generated(name, text.clone())?, run.mode, path_checks);
         let mut run_file =
             require_valid_with_findings(run_file, file.attribute_to_flags(&diagnostics), notices)?;
-        // Later findings get no position either.
+        // Later findings must not point to lines of the generated file either.
         run_file.mentions.clear();
         run_file.filter_flags = run.filter_flags();
         run_file.filter_flags.extend(options.mode.map(|mode| format!("--mode {mode}")));
@@ -158,7 +159,7 @@ pub fn nothing_to_run_error() -> Error {
     Error::input("expected a cluster, a run file, or a suite").hint(hint)
 }
 
-/// Works out what the flags describe, and says what was understood.
+/// Interprets the flags, and tells the user what each target will run.
 ///
 /// # Errors
 /// When a flag is wrong, or a cluster cannot be asked for its release.
@@ -171,7 +172,7 @@ async fn interpret_flags(
 ) -> Result<RunFromFlags, Error> {
     let (args, settings) = &extract_settings(args)?;
     let suite = args.suite.as_deref().map(parse_suite).transpose()?;
-    // Other suites than Kubernetes' need no cluster, unless the user names one.
+    // Only Kubernetes' suite needs a cluster. Other suites get one only if the user names it.
     let is_custom_suite = match &suite {
         // Only `e2e.test` knows its release.
         Some(Suite::Binary(path)) => query_suite_release(Path::new(path)).await?.is_none(),
@@ -205,7 +206,7 @@ async fn interpret_flags(
     {
         notices.note("no suite runs, so its variables, arguments, and time limit have no effect");
     }
-    // Leaving some specs out of the conformance suite does not add the others.
+    // `--skip` alone narrows the conformance tests, and must not select the rest of the suite.
     let only_skips = !names_specs && !is_custom_suite && mode.is_none();
     let focus = if only_skips { Mode::CertifiedConformance.focus() } else { args.focus.clone() };
     let (registry, is_registry_local) =
@@ -244,15 +245,15 @@ async fn interpret_flags(
     Ok(run)
 }
 
-/// Gives clusters whose own release has no suite the newest patch of that release. Unless this host `downloads_suites` the
-/// suites, the registry may be out of its reach, and is asked only if there is no other way.
+/// Substitutes the newest patch release for clusters whose exact release has no suite. If `downloads_suites` is false,
+/// this host may not reach the registry, so only versions that cannot have an official suite are looked up.
 async fn choose_releases(
     clusters: &mut [ClusterEntry],
     registry: Option<&str>,
     downloads_suites: bool,
     notices: &Notices,
 ) {
-    // What is wrong with it is reported when a suite is needed.
+    // An invalid source is reported when a suite is needed.
     let Ok(source) = suite_source(registry) else { return };
     let versions =
         BTreeSet::from_iter(clusters.iter().filter_map(|cluster| cluster.version.clone()));
@@ -266,7 +267,7 @@ async fn choose_releases(
     }
 }
 
-/// Moves arguments of the suite to the settings that they stand for. As for Ginkgo, they come after the flags.
+/// Moves suite arguments into the corresponding settings. As in Ginkgo, they are applied after the flags.
 fn extract_settings(given: &Selection) -> Result<(Selection, VerbatimSettings), Error> {
     let Arguments { focus, skip, label_filter, timeout, seed, fail_fast, rest: mut suite_args } =
         Arguments::of(&given.args)?;
@@ -306,14 +307,14 @@ fn parse_suite(text: &str) -> Result<Suite, Error> {
     if is_number && !Path::new(text).exists() {
         return Ok(Suite::Release(format!("v{numbers}")));
     }
-    // Its working directory is that of the binary, so the path must not depend on that of this program.
+    // The suite runs in its binary's directory, so the path must be absolute.
     let path = std::path::absolute(text)
         .map_err(|error| Error::input("--suite names no file or release").caused_by(error))?;
     check_binary(&path).map_err(Error::input)?;
     Ok(Suite::Binary(path.to_string_lossy().into_owned()))
 }
 
-/// Asks the clusters which release they have.
+/// Queries the version of each cluster, and rejects duplicate clusters.
 async fn identify_clusters(
     args: &Selection,
     chosen: Vec<ChosenCluster>,
@@ -357,7 +358,8 @@ async fn identify_clusters(
     Ok(identified)
 }
 
-/// The path of a kubeconfig as a run file names it: relative if both are in the same directory.
+/// The path of a kubeconfig, for writing into a run file. It is relative if the kubeconfig is below the run file's
+/// directory.
 pub(crate) fn kubeconfig_path(
     cluster: &ChosenCluster,
     run_file_path: Option<&Path>,
@@ -378,7 +380,7 @@ pub(crate) fn kubeconfig_path(
     })
 }
 
-/// Tells the user what a target will run, such as `v1.36.2: mode quick, on east and west`.
+/// A line that says what a target will run, such as `v1.36.2: mode quick, on east and west`.
 fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry]) -> String {
     let suite = match &run.suite {
         Some(Suite::Binary(path)) => format!(" of {path}"),
@@ -414,7 +416,7 @@ fn describe_target(run: &RunFromFlags, target: &str, clusters: &[&ClusterEntry])
     format!("{target}: {specs}, on {cluster_list}")
 }
 
-/// Writes the run file. One with other content is not replaced.
+/// Writes the run file. An existing file with different content is not overwritten.
 fn save(path: &Path, text: &str) -> Result<(), Error> {
     if path.is_file() && read(path, text.len()).is_ok_and(|existing| existing == text.as_bytes()) {
         return Ok(());

@@ -1,4 +1,4 @@
-//! The process of a run that a release before 0.6 has started. It has no control service.
+//! Controls the process of a run that was started by a release before 0.6, and so has no control service.
 
 use multibeam_results::layout::RunDirectory;
 use multibeam_rt::uds;
@@ -13,7 +13,7 @@ use crate::services::directory::retries_dir;
 use crate::services::served::RunClient;
 use crate::support::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// Sends SIGTERM to whoever listens on one of its three sockets.
+/// Sends SIGTERM to the process that listens on the socket of the run, of its plugins, or of its retries.
 pub(crate) async fn stop(run: &RunDirectory) -> Result<(), Error> {
     let retry_socket = find(&retries_dir(run), None).ok().map(|retries| retries.socket());
     for socket in [run.socket(), plugins_socket(run)].into_iter().chain(retry_socket) {
@@ -24,7 +24,7 @@ pub(crate) async fn stop(run: &RunDirectory) -> Result<(), Error> {
     Err(unreachable_error(run))
 }
 
-/// Its coordinator, which alone takes a cancel.
+/// Returns the run's coordinator. A run from before 0.6 can be cancelled only through its coordinator.
 pub(crate) fn coordinator(access: RunAccess) -> Result<Box<RunClient>, Error> {
     let RunAccess::Running(_, client) = access else {
         return Err(
@@ -34,7 +34,7 @@ pub(crate) fn coordinator(access: RunAccess) -> Result<Box<RunClient>, Error> {
     Ok(client)
 }
 
-/// Lets a command write beside it, since it cannot be asked to write.
+/// Lets a command write to the run's directory without the lock, because the old process cannot be asked to write.
 pub(crate) fn unlocked_owner(run: &RunDirectory) -> Result<Owner, Error> {
     if has_stored_phase(run) {
         Err(unreachable_error(run))

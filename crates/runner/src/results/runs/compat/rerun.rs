@@ -1,5 +1,5 @@
-//! Running the failures of a run again, as a new run. It cannot be used for certification, and its results are
-//! not merged with those of the first run.
+//! Reruns the failed specs of a run as a new run. The new run cannot be used for certification, and its results are not
+//! merged with the first run's.
 
 use multibeam_ginkgo::catalog::Catalog;
 use multibeam_model::run::RunSpec;
@@ -11,11 +11,11 @@ use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// The failures of an earlier run as a new run, and the summary of the earlier one. With `name_filter`, these are just
-/// the failed specs with this text in their names.
+/// Returns a new run that selects the failures of an earlier run, and the earlier run's summary. With `name_filter`, it
+/// selects only the failed specs with this text in their names.
 ///
 /// # Errors
-/// When there is no such run, or nothing like that failed in it.
+/// When there is no such run, or no matching spec failed in it.
 pub async fn failures_of(
     location: &Location,
     run: &str,
@@ -37,7 +37,7 @@ pub async fn failures_of(
     Ok((spec, summary))
 }
 
-/// Leaves only the failures of some specs: the one with exactly this name, or all that a search for it finds.
+/// Keeps only the failure with exactly this name, or else all failures that match it as a search.
 fn retain_failures(name_filter: &str, summary: &mut RunJson) {
     let failures = summary.targets.iter().flat_map(|target| &target.failures);
     let matching = failures
@@ -70,8 +70,8 @@ fn select_failures(mut spec: RunSpec, summary: &RunJson) -> Option<RunSpec> {
     (!spec.targets.is_empty()).then_some(spec)
 }
 
-/// Updates the selection to the names that the failed specs have in the suites on this host, which may be of
-/// another release. Each suite comes with the indices of its targets.
+/// Updates each target's focus to the names that the failed specs have in the suites on this host, because names can
+/// differ between releases. `suites` has each suite's target indexes and spec list.
 pub fn rename(spec: &mut RunSpec, summary: &RunJson, suites: &[(Vec<usize>, Catalog)]) {
     for (targets, suite) in suites {
         for index in targets {
@@ -85,7 +85,7 @@ pub fn rename(spec: &mut RunSpec, summary: &RunJson, suites: &[(Vec<usize>, Cata
     }
 }
 
-/// The names of specs in a suite. A spec that is not in it keeps its name.
+/// Looks up the name that each of `specs` has in `suite`. A spec that the suite lacks keeps its name.
 fn names_in_suite(specs: &[&str], suite: &Catalog) -> Vec<String> {
     let list = suite.spec_list();
     let name = |spec: &&str| {

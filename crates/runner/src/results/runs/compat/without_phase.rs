@@ -1,4 +1,5 @@
-//! The public functions from before a run had a phase and an owner.
+//! Public functions for finding a run and writing its HTML report, kept for compatibility. They date from before runs
+//! stored their phase and locked their directory.
 
 use std::path::{Path, PathBuf};
 
@@ -13,17 +14,17 @@ use crate::support::error::Error;
 use crate::support::location::Location;
 use crate::support::notice::Notices;
 
-/// Where a run was found.
+/// The result of [`look`]: a run's coordinator, or else its directory.
 #[derive(Clone, Debug)]
 pub enum Found {
-    /// A coordinator, or the program that runs it, answers questions about the run.
+    /// A coordinator service, or the run's own process, serves the run.
     Served(Box<RunClient>),
-    /// No coordinator serves the run: it is starting, its suite has ended, or its program was killed. This is its
-    /// directory.
+    /// The directory of a run that no coordinator serves: it is starting, its suite has finished, or its process was
+    /// killed.
     Left(RunDirectory),
 }
 
-/// Finds a run and whoever serves it; without an id, the newest run.
+/// Finds a run, and connects to its coordinator if it has one. `run` defaults to the newest run.
 ///
 /// # Errors
 /// When there is no such run, or the coordinator cannot be reached.
@@ -40,19 +41,19 @@ pub async fn look(
     })
 }
 
-/// The socket that a program has while it runs the plugins of a run. It is the run's control socket.
+/// The run's control socket, on which its process also listens while plugins run.
 #[must_use]
 pub fn socket(directory: &RunDirectory) -> PathBuf {
     directory.socket()
 }
 
-/// Whether a program runs the plugins of this run. No coordinator serves the run then.
+/// Whether the run's plugins are running. No coordinator serves the run then.
 pub async fn are_running(directory: &RunDirectory) -> bool {
     observe_phase(directory) == Step::Plugins.into()
 }
 
-/// Writes the page of a run that has just ended, and the checksums of its files. The user only gets a note if that
-/// fails. `location` is where commands find the run, and `results` has earlier runs.
+/// Writes the HTML report and the file checksums of a run that has just finished. A failure is only reported.
+/// `location` is used in suggested commands, and `results` contains earlier runs.
 pub fn add(directory: &Path, results: &Path, location: RunAt<'_>, notices: &Notices) -> HtmlReport {
     page::write_report_and_checksums(&Owner::unlocked(directory), results, location, notices)
 }

@@ -11,15 +11,15 @@ use multibeam_results::plugins::{Driver, PluginJson, PodJson, ResultFormat};
 use crate::support::error::with_causes;
 use crate::support::files::read;
 
-/// The size of a file in Sonobuoy's own format whose tree is kept.
+/// Result files in Sonobuoy's `manual` format keep their original item tree up to this size.
 const MAX_MANUAL_RESULT_BYTES: usize = multibeam_reader::limits::MAX_MANUAL_FILE_BYTES as usize;
 
-/// The file that says why a pod has no results, below the directory of its plugin.
+/// The path, relative to the plugin's directory, of the file that says why a pod has no results.
 pub(super) fn pod_error_path(pod: &PodJson) -> String {
     format!("errors/{}/error.json", pod.node)
 }
 
-/// The items below that of a plugin: one for each file of a Job, or for each node of a DaemonSet.
+/// The child items of a plugin: one for each file of a Job, or for each node of a DaemonSet.
 pub(super) fn plugin_result_items(directory: &Path, plugin: &PluginJson) -> Vec<Item> {
     let mut items = Vec::new();
     for pod in &plugin.pods {

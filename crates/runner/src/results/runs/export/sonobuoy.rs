@@ -1,4 +1,4 @@
-//! A target as an archive of Sonobuoy: its suite, its plugins, and the snapshots of its clusters.
+//! Exports a target as a Sonobuoy archive, with its suite results, plugin results, and cluster snapshots.
 
 use std::fs::{self, File};
 use std::io::{self, BufReader, Write};
@@ -18,10 +18,10 @@ use crate::results::runs::read::RunResults;
 use crate::support::error::Error;
 use crate::support::files::write_creating_dirs;
 
-/// The plugin with which Sonobuoy collects journals.
+/// The plugin with which Sonobuoy collects the systemd journals of nodes.
 const JOURNAL_PLUGIN: &str = "systemd-logs";
 
-/// Writes the results of a target as a Sonobuoy archive in the directory `output_dir`, and gives its path.
+/// Writes a target's results as a Sonobuoy archive in `output_dir`, and returns the archive's path.
 ///
 /// # Errors
 /// When its files cannot be read, or the archive cannot be written.
@@ -53,7 +53,7 @@ pub fn write_sonobuoy_archive(
     let first_snapshot = snapshots.first().map(|(_, directory)| directory.as_path());
     let directory = results.directory.join(&target.dir);
     let plugins = records(&directory)?;
-    // The user's plugins may have the names of those that Sonobuoy has built in.
+    // A user's plugin may have the same name as one of Sonobuoy's built-in plugins.
     let name = |plugin: &'_ PluginJson| match plugin.name.as_str() {
         E2E if suite_files.is_some() => format!("{E2E}-plugin"),
         name => name.to_owned(),
@@ -82,7 +82,7 @@ pub fn write_sonobuoy_archive(
         }
         add_journals(&mut tarball, &journals)?;
         for (index, (cluster, directory)) in snapshots.iter().enumerate() {
-            // Sonobuoy's layout has room for one cluster.
+            // Sonobuoy's layout supports only one cluster.
             let prefix = if index == 0 { String::new() } else { format!("clusters/{cluster}/") };
             add_tree(&mut tarball, directory, &prefix, &|file| {
                 journals.iter().all(|(_, journal)| *journal != file)
@@ -93,7 +93,7 @@ pub fn write_sonobuoy_archive(
     Ok(path)
 }
 
-/// Adds a plugin. `target_dir` is the directory of its target, and `name` its name in the archive.
+/// Adds a plugin's files to the archive under `name`.
 fn add_plugin(
     tarball: &mut Tarball<'_, impl Write>,
     target_dir: &Path,
@@ -140,7 +140,8 @@ fn add_journals(
     tarball.results(JOURNAL_PLUGIN, nodes)
 }
 
-/// Adds the wanted files below a directory, if it exists. `prefix` is empty, or ends with a slash. Links are left out.
+/// Adds the files below `directory` that `include` accepts, if the directory exists. `prefix` is empty, or ends with a
+/// slash. Symlinks are skipped.
 fn add_tree(
     tarball: &mut Tarball<'_, impl Write>,
     directory: &Path,

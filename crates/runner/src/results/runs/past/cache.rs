@@ -9,11 +9,11 @@ use sha2::{Digest as _, Sha256};
 
 use crate::support::files::write_creating_dirs;
 
-/// The version of the program. Another one may read files in another way. Development builds all have the same
-/// version, so the number at the end goes up whenever the same files give other columns.
+/// Invalidates caches of other versions, which may parse files differently. Development builds share one version, so
+/// increment the final number whenever the same files produce different grid columns.
 const CACHE_VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), ", reader 6");
 
-/// The file for the results from these directories or addresses.
+/// The path of the cache file for these directories or coordinator addresses.
 pub(super) fn file_path(
     cache_dir: &Path,
     sources: impl IntoIterator<Item = impl AsRef<[u8]>>,
@@ -34,7 +34,7 @@ pub(super) fn load(file: &Path) -> ResultsCache {
         .unwrap_or_default()
 }
 
-/// Writes a file if that is possible. Without it, the next grid only takes longer.
+/// Writes a cache file. Errors are ignored, because a missing cache only makes the next grid slower.
 pub(super) fn save(file: &Path, cache: &ResultsCache) {
     let _ = write_creating_dirs(file, |out| Ok(out.write_all(&cache.write(CACHE_VERSION))?));
 }

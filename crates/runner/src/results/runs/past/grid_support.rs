@@ -1,4 +1,5 @@
-//! What `multibeam grid` and its web page share: notes about known failures, the check of filters, and links.
+//! Helpers for the test history grid, shared by `multibeam grid` and the web UI: reading notes (the user's list of
+//! known failures), validating filters, and building links.
 
 use std::path::Path;
 
@@ -10,18 +11,17 @@ use crate::support::clock::now;
 use crate::support::error::{Error, ErrorKind};
 use crate::support::notice::Notices;
 
-/// The most bytes of a file with notes.
 const MAX_NOTES_BYTES: u64 = 1 << 20;
 
 /// Reads notes about known failures, if there is a file.
 ///
 /// # Errors
-/// When it cannot be read, or has a mistake.
+/// When the file is unreadable or invalid.
 pub fn notes(path: Option<&Path>) -> Result<Notes, Error> {
     path.map_or_else(|| Ok(Notes::default()), |path| Ok(read_notes(path)?.1))
 }
 
-/// The text of a file with notes that has no mistakes.
+/// Validates a notes file, and returns its text.
 pub(crate) fn read_notes_text(path: &Path) -> Result<String, Error> {
     Ok(read_notes(path)?.0)
 }
@@ -37,7 +37,7 @@ fn read_notes(path: &Path) -> Result<(String, Notes), Error> {
     })
 }
 
-/// Warns of each note in this file that is about no test.
+/// Warns about each note that matches no test.
 pub fn warn_of_unused(path: &Path, notes: &Notes, results: &Results, notices: &Notices) {
     for line in notes.unused(results) {
         notices.warn(format_args!(
@@ -47,10 +47,10 @@ pub fn warn_of_unused(path: &Path, notes: &Notes, results: &Results, notices: &N
     }
 }
 
-/// Makes sure that a grid has what is wanted. A gate that looks at nothing would always pass.
+/// Checks that the filter selects something, because `--gate` would always pass on an empty grid.
 ///
 /// # Errors
-/// When it has no target, or no test with the wanted text.
+/// When the grid has no target, or no test that matches the filter's text.
 pub fn check(grid: &Grid<'_>, results: &Results, filter: &GridQuery) -> Result<(), Error> {
     match &filter.text {
         _ if grid.series.is_empty() => Err(no_target_error(results, filter)),
@@ -86,12 +86,12 @@ fn no_target_error(results: &Results, filter: &GridQuery) -> Error {
     Error::input("expected the name or labels of an existing target").hint(hint)
 }
 
-/// The address of a run's page at which only the failure of this test is shown.
+/// The URL of the HTML report `page`, filtered to the failure of `test` if given.
 pub fn link(page: &str, test: Option<&str>) -> String {
     let Some(test) = test else { return page.to_owned() };
-    // The page is searched as it is shown.
+    // The report's search matches the displayed text.
     let test = multibeam_pages::visible(test);
-    // A word after a minus sign would hide the test.
+    // The search treats a word with a leading minus sign as an exclusion.
     let words: Vec<&str> = test.split_whitespace().filter(|word| !word.starts_with('-')).collect();
     format!("{page}?find={}#failures", encoded(&words.join(" ")))
 }

@@ -1,4 +1,4 @@
-//! Links from the page of a history to the pages of its runs.
+//! Links from the test history grid to the HTML reports of its runs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,13 +11,13 @@ use multibeam_results::layout::PAGE;
 use super::grid_support::link;
 use crate::results::page::foreign_report_path;
 
-/// The pages of runs that exist, as the page of the grid links to them.
+/// The URLs of the runs' HTML reports, relative to the grid's HTML file.
 #[derive(Debug)]
 pub struct Pages(BTreeMap<String, String>);
 
 impl Pages {
-    /// Looks for the page of each run; `page` is where the grid's own will be. Runs from a ledger have one if
-    /// their files were written to `fetch_dir`.
+    /// Finds the HTML report of each run. `page` is the path of the grid's HTML file. A run on a coordinator service
+    /// has a report only if its files were fetched to `fetch_dir`.
     #[must_use]
     pub fn of(results: &Results, fetch_dir: &Path, page: &Path) -> Self {
         let base_dir =
@@ -27,7 +27,7 @@ impl Pages {
         let fetch_dir = fs::canonicalize(fetch_dir).unwrap_or_else(|_| fetch_dir.to_owned());
         for run_path in results.columns().map(Self::run_path) {
             let path = fetch_dir.join(run_path);
-            // `multibeam report` writes the page of another tool's results beside them.
+            // `multibeam report` writes the report for another tool's results next to them.
             if !report_urls.contains_key(run_path)
                 && let Some(page) =
                     [foreign_report_path(&path), path.join(PAGE)].iter().find(|page| page.is_file())
@@ -44,7 +44,7 @@ impl Pages {
         if column.place.is_empty() { &column.run } else { &column.place }
     }
 
-    /// The page of a run, where only the failure of this test is shown.
+    /// The URL of a run's HTML report, filtered to the failure of `test` if given.
     #[must_use]
     pub fn link(&self, column: &Column, test: Option<&str>) -> Option<String> {
         Some(link(self.0.get(Self::run_path(column))?, test))

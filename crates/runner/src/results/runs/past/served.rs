@@ -1,4 +1,4 @@
-//! Reading the runs in a ledger, through a coordinator.
+//! Reads the test history from a coordinator service.
 
 use std::path::Path;
 
@@ -21,10 +21,10 @@ use crate::services::served::RunClient;
 use crate::support::error::Error;
 use crate::support::notice::Notices;
 
-/// Reads all runs of a coordinator. Those that have ended are fetched once, and then come from the cache directory.
+/// Reads all runs of a coordinator. Finished runs are fetched once, and then read from the cache directory.
 ///
 /// # Errors
-/// When the coordinator refuses, or does not answer.
+/// When a request to the coordinator fails.
 pub async fn read_served(
     client: &RunClient,
     cache_dir: &Path,
@@ -44,7 +44,8 @@ pub async fn read_served(
         } else {
             let fetched = none_if_deleted(fetch_run(client, &row.run).await)?;
             let Some((summary, mut run)) = fetched else { continue };
-            // The results count without their context. The next reader asks for it again.
+            // The results are usable without their context (cluster facts and skip reasons). Leave such a run out of
+            // the cache, so that the next call tries again.
             if let Err(error) = add_contexts(client, &summary, &mut run).await {
                 notices.warn(format_args!("cannot get what {} ran on: {error}", row.run));
                 key = None;
@@ -62,7 +63,7 @@ pub async fn read_served(
     Ok(new_cache.results)
 }
 
-/// A text that changes with the results of a run; `None` while they can change at any moment.
+/// A key that changes whenever the run's results do; `None` while the run is in progress.
 async fn cache_key(client: &RunClient, row: &RunRow) -> Result<Option<String>, FetchError> {
     if row.state() != RunState::Ended {
         return Ok(None);
@@ -71,7 +72,7 @@ async fn cache_key(client: &RunClient, row: &RunRow) -> Result<Option<String>, F
     if matches!(row.verdict(), Verdict::Passed | Verdict::Failed) {
         return Ok(Some(run_key));
     }
-    // It may have been resumed, and have ended incomplete again.
+    // An incomplete run may have been resumed, and have ended incomplete again.
     let summary = fetch::fetch_summary(&client.results, &row.run).await?;
     Ok(summary.ended.map(|_| format!("{run_key} {}", summary.resumed.len())))
 }
@@ -80,7 +81,7 @@ async fn fetch_run(client: &RunClient, run: &str) -> Result<(RunJson, Run), Fetc
     let summary = fetch::fetch_summary(&client.results, run).await?;
     let mut tests_by_target = Vec::new();
     for (index, target) in (0..).zip(&summary.targets) {
-        // The results of a repetition, or of a target that goes on, do not count.
+        // Reruns, repeated runs, and unfinished targets do not count.
         let is_counted =
             !summary.is_rerun_or_repeat() && target.suite.is_some() && target.verdict.is_some();
         tests_by_target.push(if is_counted {
@@ -110,7 +111,7 @@ async fn add_contexts(client: &RunClient, summary: &RunJson, run: &mut Run) -> R
     Ok(())
 }
 
-/// `None` if the ledger has deleted the run since it was listed.
+/// `None` if the service has deleted the run since it was listed.
 fn none_if_deleted<T>(response: Result<T, FetchError>) -> Result<Option<T>, FetchError> {
     match response {
         Err(FetchError::Refused { status, .. }) if status.code() == Code::NotFound => Ok(None),

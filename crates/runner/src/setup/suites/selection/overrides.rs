@@ -1,4 +1,4 @@
-//! Flags that change the settings of an earlier run.
+//! Applies flags on top of an earlier run's settings, for `--rerun-failed`.
 
 use std::path::Path;
 
@@ -16,13 +16,12 @@ impl Selection {
             || self.clusters.kubeconfig.iter().any(|path| !path.exists())
     }
 
-    /// Whether the flags say where to run, or which suite.
     pub(crate) fn names_cluster_or_suite(&self) -> Result<bool, Error> {
         let (flags, _) = extract_settings(self)?;
         Ok(flags.names_clusters() || flags.suite.is_some())
     }
 
-    /// The focus, if there is a filter of any kind.
+    /// The `--focus` values if any filter is given; otherwise `None`.
     pub(crate) fn focus_if_filtered(&self) -> Result<Option<Vec<String>>, Error> {
         let (flags, settings) = extract_settings(self)?;
         let has_filter =
@@ -30,8 +29,8 @@ impl Selection {
         Ok(has_filter.then_some(flags.focus))
     }
 
-    /// Whether the flags ask for the suite of a release, or the suites of the earlier run are gone from this host and
-    /// the clusters have to say what to fetch. The flags alone describe the run then.
+    /// Whether the flags replace the earlier run's settings entirely. They do if they ask for a release's suite, or if
+    /// an earlier suite binary is missing and the named clusters must determine which suite to fetch.
     pub(crate) fn replaces_settings_of(&self, earlier: &RunSpec) -> Result<bool, Error> {
         let is_binary_missing = earlier.pods.is_none()
             && earlier.targets.iter().any(|target| !Path::new(&target.suite.binary).exists());
@@ -42,11 +41,12 @@ impl Selection {
             })
     }
 
-    /// Puts what the flags say in place of the settings of a run. Labels, variables, and arguments are added.
+    /// Overrides the settings of a run with the flags. Labels, variables, and arguments are added to the existing ones.
     pub(crate) fn apply_to(&self, spec: &mut RunSpec) -> Result<(), Error> {
         let (given, settings) = extract_settings(self)?;
         if let Some(first) = spec.clusters.first().cloned().filter(|_| given.names_clusters()) {
-            // The name and the labels of a target describe its clusters.
+            // Several targets cannot share the new clusters, because each target's name and labels describe its own
+            // clusters.
             if spec.targets.windows(2).any(|pair| pair[0].clusters != pair[1].clusters) {
                 return Err(Error::input("specs have failed in several targets, which had different clusters")
                     .hint("give each its new cluster in a run file with -f, or rerun the junit_01.xml of one target"));
@@ -77,7 +77,7 @@ impl Selection {
                 suite.binary.clone_from(path);
             }
             if given.flake_attempts.is_some() {
-                // The new number is among the new arguments.
+                // Remove the earlier value. `settings.args` contains the new one.
                 suite.flake_attempts = 1;
                 multibeam_ginkgo::argv::given::take(&mut suite.args, &["ginkgo.flake-attempts"]);
             }
