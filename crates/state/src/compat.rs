@@ -1,4 +1,5 @@
-//! The phase of a directory without `phase.json`: that of a release before 0.6, or one with only result files.
+//! Infers the phase of a run directory without `phase.json`: one from a release before 0.6, or one with only result
+//! files.
 
 use std::fs::TryLockError;
 use std::path::{Path, PathBuf};
@@ -33,7 +34,7 @@ pub fn has_stored_phase(directory: &RunDirectory) -> bool {
     !matches!(read_stored_phase(directory), Ok(None))
 }
 
-/// What the process of an earlier release does, if there is one.
+/// The activity of an earlier release's process, if one is working on the run.
 pub(crate) fn infer_activity(directory: &RunDirectory) -> Option<Activity> {
     let Ok(lock) = directory.owner().metadata() else {
         // The first releases have only the lock of their suite processes.

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Host {
     pub(crate) name: String,
-    /// Identifies its running kernel. Empty if it is unknown.
+    /// The boot id of the host's kernel. Empty if it is unknown.
     #[serde(default)]
     boot: String,
 }
@@ -21,8 +21,8 @@ impl Host {
         Self { name, boot: boot.trim().to_owned() }
     }
 
-    /// Whether this process would surely see a lock of that host on a file. Containers have names of their own, but
-    /// share the locks of their kernel.
+    /// Whether the current process is certain to see a file lock taken on this host. Containers have their own host
+    /// names, but share the locks of their kernel.
     pub(crate) fn shares_locks(&self, file: &Path) -> bool {
         let current = Self::current();
         self.name == current.name
@@ -32,7 +32,7 @@ impl Host {
 
 /// Whether a lock on a file excludes another one. Some file systems grant every lock.
 fn enforces_locks(path: &Path) -> bool {
-    // Results can come from anywhere, so no link or pipe is opened for writing.
+    // A results directory may be untrusted, so never open a symlink or a pipe for writing.
     if !path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()) {
         return false;
     }

@@ -1,7 +1,7 @@
-//! What a run on this machine is doing, and who may change its directory.
+//! Tracks the phase of a local run, and locks its results directory.
 //!
-//! A run has one stored [`Phase`], which [`observe_phase`] reads. Whoever writes the run's files or opens its ledger needs
-//! its [`Owner`], which holds the lock. docs/architecture.md has the state diagram.
+//! A run has one stored [`Phase`], which [`observe_phase`] reads. Writing the run's files or opening its ledger
+//! requires the run's [`Owner`], which holds the lock. docs/architecture.md has the state diagram.
 
 #[doc(hidden)]
 pub mod compat;

@@ -1,4 +1,4 @@
-//! The right to write the files of a run, and to open its ledger.
+//! Exclusive ownership of a run's directory, which is required to write its files or open its ledger.
 
 use std::fs::{self, File, TryLockError};
 use std::io;
@@ -28,17 +28,18 @@ struct Inner {
     lock: Option<File>,
 }
 
-/// Whether a run has run in its directory. One that was merged, downloaded, or run on services has only result files.
+/// Whether a run was executed in this directory. A run that was merged, downloaded, or run on services has only result
+/// files.
 #[must_use]
 pub fn has_run_here(directory: &RunDirectory) -> bool {
     [directory.owner(), directory.ledger(), directory.prepared()].iter().any(|path| path.exists())
 }
 
 impl Owner {
-    /// Makes the directory of a new run, which is then starting.
+    /// Creates and locks the directory of a new run, in the starting phase.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// When the directory cannot be created.
     pub fn create(directory: &RunDirectory) -> io::Result<Self> {
         fs::create_dir_all(directory.path())?;
         create_private_dir(&directory.hidden())?;
@@ -49,11 +50,12 @@ impl Owner {
         Ok(Self::new(directory, phase, true, Some(lock)))
     }
 
-    /// Takes a directory; `None` if another process has it. One that is read-only, or on a file system without
-    /// locks, is never refused. In what may be a copy from another host, the phase and the ledger stay as they are.
+    /// Locks a directory; `None` if another process holds the lock. A directory that is read-only, or on a file system
+    /// without locks, is never refused. If the directory may be a copy from another host, its phase and ledger are left
+    /// unchanged.
     ///
     /// # Errors
-    /// When its phase has an unknown format, or its run may be in progress on another host.
+    /// When the stored phase has an unknown format, or the run may be in progress on another host.
     pub fn try_claim(directory: &RunDirectory) -> io::Result<Option<Self>> {
         match store::other_writing_host(directory) {
             Some(host) => {
@@ -67,7 +69,7 @@ impl Owner {
     /// changes nothing.
     ///
     /// # Errors
-    /// When its phase has an unknown format.
+    /// When the stored phase has an unknown format.
     pub fn try_claim_to_read(directory: &RunDirectory) -> io::Result<Option<Self>> {
         let phase = match store::other_active_host(directory) {
             None => return Self::try_take_over(directory),
@@ -80,14 +82,14 @@ impl Owner {
     /// Like [`Self::try_claim`], for a user who knows that no other host runs the run any more.
     ///
     /// # Errors
-    /// When its phase has an unknown format.
+    /// When the stored phase has an unknown format.
     pub fn try_take_over(directory: &RunDirectory) -> io::Result<Option<Self>> {
         if store::observe_phase(directory).is_active() {
             return Ok(None);
         }
         let stores_phase = has_run_here(directory);
         let path = directory.owner();
-        // Results can come from anywhere, so no link or pipe is opened for writing.
+        // A results directory may be untrusted, so never open a symlink or a pipe for writing.
         let is_regular_file = path.symlink_metadata().map_or(true, |metadata| metadata.is_file());
         let lock = if stores_phase && is_regular_file {
             File::options().create(true).append(true).open(path).ok()
@@ -103,7 +105,8 @@ impl Owner {
         let phase =
             stored.clone().map_or_else(|| compat::infer_phase(directory), Phase::after_owner_exit);
         if stores_phase && lock.is_some() && stored.as_ref() != Some(&phase) {
-            // Otherwise this lock makes the run look active. On a full disk, its results must still be readable.
+            // Store the phase, or the new lock would make the run look active. Ignore errors, so that results stay
+            // readable on a full disk.
             let _ = store::write_phase(directory, &phase);
         }
         Ok(Some(Self::new(directory, phase, stores_phase, lock)))
@@ -112,7 +115,7 @@ impl Owner {
     /// Blocks until [`Self::try_claim`] succeeds.
     ///
     /// # Errors
-    /// As for that function.
+    /// As for [`Self::try_claim`].
     pub fn claim(directory: &RunDirectory) -> io::Result<Self> {
         loop {
             match Self::try_claim(directory)? {
@@ -128,7 +131,8 @@ impl Owner {
         Self::new(&RunDirectory::at(path), Phase::Ended, false, None)
     }
 
-    /// Whether other processes are kept out. Otherwise the ledger must not be opened, because that writes to it.
+    /// Whether the lock is held. Without the lock, the ledger must not be opened, because opening it writes to its
+    /// files.
     #[must_use]
     pub fn has_lock(&self) -> bool {
         self.0.lock.is_some()
@@ -160,7 +164,7 @@ impl Owner {
     /// Moves the run to another phase.
     ///
     /// # Errors
-    /// When that cannot be stored. Other processes then still see the last phase.
+    /// When the phase cannot be stored. Other processes then still see the previous phase.
     pub fn enter_phase(&self, phase: Phase) -> io::Result<()> {
         let mut current = self.0.phase.lock().unwrap_or_else(PoisonError::into_inner);
         *current = phase;

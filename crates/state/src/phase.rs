@@ -4,44 +4,44 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Where a run is in its life.
+/// The life-cycle phase of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Phase {
-    /// It is checked and saved, for a process in the background.
+    /// The run is validated and saved, for a background process to start.
     Prepared,
-    /// A process works on it, and answers on its control socket.
+    /// A process works on the run, and answers on its control socket.
     Active(Activity),
-    /// That process was killed, or has failed.
+    /// The run's process was killed or failed during this activity.
     Died(Activity),
-    /// It was stopped, and can be resumed.
+    /// The run was stopped, and can be resumed.
     Stopped,
-    /// It was cancelled when its ledger could no longer store that. After an earlier cancel, it has [`Self::Ended`].
+    /// The run was cancelled too late for its ledger to record that. An earlier cancellation leads to [`Self::Ended`].
     Cancelled {
-        /// Who has cancelled it.
+        /// Who cancelled the run.
         by: String,
         /// When, in nanoseconds since 1970.
         at: i64,
     },
-    /// It has its verdict, and all its files.
+    /// The run has its verdict and all its files.
     Ended,
 }
 
-/// What the process of a run does.
+/// The current activity of a run's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Activity {
-    /// It starts the ledger and the workers of a new run. There is nothing to resume yet.
+    /// Starting the ledger and the workers of a new run. There is nothing to resume yet.
     Starting,
-    /// The same for a run that exists.
+    /// Starting the ledger and the workers of an existing run.
     Resuming,
-    /// It runs the suite.
+    /// Running the suite.
     Running,
     /// The suite has ended, or was stopped.
     Finishing(Step),
 }
 
-/// What follows the suite, in this order.
+/// The steps after the suite, in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Step {
@@ -53,7 +53,7 @@ pub enum Step {
     Plugins,
     /// The results are compared with known failures, and the HTML report is written.
     Conclusion,
-    /// Failed specs run again.
+    /// Failed specs are retried.
     Tries,
 }
 
@@ -73,7 +73,7 @@ impl Phase {
         }
     }
 
-    /// What a stored phase means once its owner is gone.
+    /// The effective phase once the owning process has exited.
     pub(crate) fn after_owner_exit(self) -> Self {
         if let Self::Active(activity) = self { Self::Died(activity) } else { self }
     }
@@ -85,7 +85,7 @@ impl From<Step> for Phase {
     }
 }
 
-/// What follows "the run is".
+/// Completes the sentence "the run is ...".
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {

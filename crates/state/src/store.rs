@@ -1,4 +1,4 @@
-//! `phase.json`, in the hidden directory of a run.
+//! Reads and writes `phase.json`, which records a run's phase in its hidden directory.
 
 use std::fs::{File, TryLockError};
 use std::io;
@@ -25,7 +25,7 @@ const MAX_BYTES: u64 = 64 << 10;
 struct PhaseFile<P> {
     format: u32,
     phase: P,
-    /// The inode of the lock that an active process has taken. A copy of the directory has another.
+    /// The inode of the lock file that an active process holds. It differs in a copy of the directory.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     lock: Option<u64>,
     /// The host of an active process.
@@ -36,14 +36,14 @@ struct PhaseFile<P> {
 /// Another host, on which the process of a run may still be alive although this host sees no lock.
 #[derive(Clone, Debug)]
 pub struct OtherHost {
-    /// Its name.
+    /// The host's name.
     pub name: String,
-    /// Whether the directory is surely the one that it writes to. Otherwise it is a copy, or on one of the network
-    /// drives that show each client other inodes.
+    /// Whether the host is certain to write to this same directory. Otherwise this is a copy, or on a network drive
+    /// that shows each client different inodes.
     pub has_same_files: bool,
 }
 
-/// The other host of a run that has not ended, unless its lock shows that it is alive.
+/// The other host on which an unfinished run was active, unless the lock shows whether the run is alive.
 #[must_use]
 pub fn other_active_host(directory: &RunDirectory) -> Option<OtherHost> {
     let json = read_file(&path(directory), MAX_BYTES)?;
@@ -59,7 +59,7 @@ pub fn other_writing_host(directory: &RunDirectory) -> Option<String> {
     other_active_host(directory).filter(|host| host.has_same_files).map(|host| host.name)
 }
 
-/// The phase of the run in a directory. Without a stored one that can be read, it follows from the other files.
+/// The phase of the run in a directory. Without a readable `phase.json`, it is inferred from the other files.
 #[must_use]
 pub fn observe_phase(directory: &RunDirectory) -> Phase {
     let stored = || read_stored_phase(directory).ok().flatten();
@@ -71,7 +71,7 @@ pub fn observe_phase(directory: &RunDirectory) -> Phase {
             None => compat::infer_activity(directory)
                 .map_or_else(|| compat::infer_phase(directory), Phase::Active),
         };
-        // Otherwise an owner has come or gone between the two looks.
+        // Retry if an owner changed the phase between the two reads.
         if stored() == before {
             return phase;
         }
@@ -103,17 +103,17 @@ pub(crate) fn write_phase(directory: &RunDirectory, phase: &Phase) -> io::Result
     })?)
 }
 
-/// Whether the phase shows if the run is alive. It does not on another host, or in a copy that was made before the
-/// run's end.
+/// Whether this host can tell if the run's process is alive. That is not possible for a run on another host, or from a
+/// copy of the directory that was made before the run ended.
 #[must_use]
 pub fn is_liveness_observable(directory: &RunDirectory) -> bool {
-    // Some network drives show each client other inodes.
+    // Some network drives show each client different inodes.
     has_run_here(directory)
         && other_active_host(directory).is_none()
         && (foreign_lock(directory).is_none() || observe_phase(directory).is_active())
 }
 
-/// The lock in the stored phase, unless it is that of this directory.
+/// The stored lock inode, if it differs from this directory's.
 fn foreign_lock(directory: &RunDirectory) -> Option<u64> {
     let json = read_file(&path(directory), MAX_BYTES)?;
     let lock = serde_json::from_slice::<PhaseFile<IgnoredAny>>(&json).ok()?.lock;
