@@ -1,4 +1,4 @@
-//! A compressed tar archive whose bytes depend only on its content and on one time.
+//! Writes reproducible `.tar.gz` archives, whose bytes depend only on their content and one timestamp.
 
 use std::io::{self, Read, Write};
 
@@ -8,17 +8,17 @@ use flate2::{Compression, GzBuilder};
 use crate::error::ExportError;
 use crate::input::Input;
 
-/// An archive that is being written. Files are added in the order of their names.
+/// An archive that is being written. Files appear in the order in which they are added.
 pub struct Archive<W: Write> {
     out: tar::Builder<GzEncoder<W>>,
-    /// In seconds since 1970, for every member.
+    /// The modification time of every member, in seconds since 1970.
     mtime: i64,
 }
 
 impl<W: Write> Archive<W> {
     /// An empty archive; `time`, in seconds since 1970, is the time of every file.
     pub fn new(out: W, time: i64) -> Self {
-        // The head of the stream has no name and no time, so the same content gives the same bytes.
+        // The gzip header has no name and no time, so the same content gives the same bytes.
         let zipped = GzBuilder::new().mtime(0).write(out, Compression::default());
         Self { out: tar::Builder::new(zipped), mtime: time }
     }

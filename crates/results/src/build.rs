@@ -7,23 +7,23 @@ use serde_json::{Map, Value};
 
 use crate::export::testgrid::RESERVED_KEYS;
 
-/// The keys with the version of what was tested, the best one first.
+/// The keys that can hold the tested version, in order of preference.
 const VERSION_KEYS: [&str; 4] = ["job-version", "repo-version", "revision", "repo-commit"];
 
-/// What the two files say about a build. Anything that they do not say is `None` or empty.
+/// A Prow build's metadata. Missing values are `None` or empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Build {
-    /// When it started, in seconds since 1970.
+    /// When the build started, in seconds since 1970.
     pub started: Option<i64>,
-    /// When it ended.
+    /// When the build finished, in seconds since 1970.
     pub ended: Option<i64>,
-    /// Whether it passed.
+    /// Whether the build passed.
     pub passed: Option<bool>,
-    /// The version of what was tested.
+    /// The version under test.
     pub version: Option<String>,
     /// Multibeam's id of the run.
     pub run: Option<String>,
-    /// The target's name.
+    /// The name of the target: the cluster configuration that the build tested.
     pub target: Option<String>,
     /// The target's verdict.
     pub verdict: Option<String>,
@@ -32,10 +32,10 @@ pub struct Build {
 }
 
 impl Build {
-    /// Reads the files that there are. A build that has not ended has no `finished.json`.
+    /// Parses whichever of the two files exist. An unfinished build has no `finished.json`.
     ///
     /// # Errors
-    /// When one of them is not a JSON object.
+    /// When either file is not a JSON object.
     pub fn read(
         started: Option<&[u8]>,
         finished: Option<&[u8]>,
@@ -66,13 +66,16 @@ impl Build {
             version: VERSION_KEYS.iter().find_map(version),
             target: text(metadata, "multibeam-target"),
             verdict: text(metadata, "multibeam-verdict"),
-            // Other tools put things there that differ in every build, such as the name of a pod.
+            // Other tools' metadata has values that differ in every build, such as a pod name, so it is not used as
+            // labels.
             labels: if run.is_some() { labels(metadata) } else { BTreeMap::new() },
             run,
         })
     }
 }
 
+/// The user's labels among the metadata. The export adds `label-` to labels whose keys TestGrid reserves; that prefix
+/// is removed here.
 fn labels(metadata: &Map<String, Value>) -> BTreeMap<String, String> {
     let labels = metadata.iter().filter_map(|(key, value)| {
         let unprefixed =

@@ -1,4 +1,7 @@
-//! What `run.json` and `triage.json` say only in sentences and names, in the wordings of all releases.
+//! Parses facts that two result files store only inside messages or names: `run.json` (the run's summary) and
+//! `triage.json` (retries and known failures). The wording of every Multibeam release is accepted.
+//!
+//! A *target* is one cluster configuration under test. *Certification* is CNCF conformance certification.
 
 mod methods;
 
@@ -13,10 +16,10 @@ use crate::run_json::{RunJson, TargetJson};
 use crate::summary::{RunState, Summary};
 use crate::triage::{KnownFailureComparison, Triage};
 
-/// Why a run without a mode is not certifiable, if it was not meant to be.
+/// The `notCertifiable` reason for a run that has no `--mode` and did not request certification.
 pub const UNCERTIFIED_REASON: &str = "it does not ask for a certified run";
 
-/// What all wordings of [`UNCERTIFIED_REASON`] have in common.
+/// The substring that all wordings of [`UNCERTIFIED_REASON`] share.
 const UNCERTIFIED_MARKER: &str = "does not ask for a certified run";
 
 /// The note on a target whose release has no known list of required tests.
@@ -24,21 +27,23 @@ const UNCERTIFIED_MARKER: &str = "does not ask for a certified run";
 pub const REQUIRED_TESTS_UNKNOWN_NOTE: &str =
     "the required tests of its release are not known, so its suite's own list counts";
 
-/// The cause of a target whose run was stopped.
+/// The `cause` of a target whose run was stopped.
 pub(crate) const STOPPED_CAUSE: &str = "the run was stopped";
 
-/// The cause of a target as events have it. They report a stop as a cancel.
+/// Parses a target's `cause` into a [`Cause`], which does not distinguish a stop from a cancellation.
 pub(crate) fn parse_cause(text: &str) -> Cause {
     if text == STOPPED_CAUSE { Cause::Cancelled } else { Cause::of_text(text) }
 }
 
-/// Whether the cause of a target, which in a merged run joins those of its jobs, has a stop or a cancel.
+/// Whether a target's `cause` mentions a stop or a cancellation. This searches for substrings, because a merged run
+/// concatenates the causes of its CI jobs.
 pub(crate) fn names_stop_or_cancel(cause: &str) -> bool {
     cause.contains(STOPPED_CAUSE) || cause.contains(&Cause::Cancelled.to_string())
 }
 
 impl Summary<'_> {
-    /// The `state` of `runs --json`. Scripts resume the runs that are `left`, also in a copy.
+    /// The `state` in `runs --json`. The value `left` means unfinished: scripts resume such runs, even from a copy of
+    /// the results.
     #[must_use]
     pub fn listed_state(&self) -> &'static str {
         match self.state {
@@ -55,14 +60,14 @@ pub(crate) fn is_forced_stop(cause: &str) -> bool {
     cause == LossCause::Killed.to_string()
 }
 
-/// The problems of a `triage.json` that has them only as sentences.
+/// The problems in an older `triage.json`, which stores them only as messages.
 #[must_use]
 pub fn legacy_problems(comparison: Option<&KnownFailureComparison>) -> Vec<Problem> {
     let messages = comparison.iter().flat_map(|comparison| &comparison.not_covered);
     messages.map(|reason| Problem::new(ProblemKind::Stated).with_subject(reason)).collect()
 }
 
-/// The notes of a conclusion, with the keys from which scripts read it.
+/// A conclusion's known-failure results, with the summary keys that scripts read filled in.
 pub(crate) fn known_failures_with_summary(
     conclusion: &Conclusion,
 ) -> Option<KnownFailureComparison> {
@@ -74,7 +79,7 @@ pub(crate) fn known_failures_with_summary(
 }
 
 impl Triage {
-    /// What the file says of the job. [`Conclusion`] decides it.
+    /// Whether the file records that all failures were known. [`Conclusion`] computes this value.
     #[must_use]
     pub fn has_only_known_failures(&self) -> bool {
         self.notes.as_ref().is_some_and(|notes| notes.only_known_failures)
@@ -89,28 +94,29 @@ impl RunJson {
         has_rounds(self.mode.as_ref())
     }
 
-    /// Whether the run only looks into failures. Histories and merges leave such runs out.
+    /// Whether the run is a rerun or a `--repeat`, which only investigate failures. Histories and merges omit such
+    /// runs.
     #[doc(hidden)]
     #[must_use]
     pub fn is_rerun_or_repeat(&self) -> bool {
         self.rerun_of.is_some() || self.is_repeated()
     }
 
-    /// The user's target and the round that a target of this run stands for.
+    /// Splits a target's name into the name that the user gave it and its `--repeat` round.
     #[doc(hidden)]
     #[must_use]
     pub fn round<'a>(&self, target: &'a TargetJson) -> Round<'a> {
         Round::parse(self.mode.as_ref(), &target.name)
     }
 
-    /// Whether a target of the run had `--skip-idle-waits`.
+    /// Whether any target had `--skip-idle-waits`, which cuts short specs' waits and so prevents certification.
     #[doc(hidden)]
     #[must_use]
     pub fn skips_idle_waits(&self) -> bool {
         self.not_certifiable.iter().any(|reason| reason.ends_with(idle_waits::NOT_CERTIFIABLE))
     }
 
-    /// Whether neither its mode nor its settings say that it is not meant for a certificate.
+    /// Whether the run is meant for certification: neither its mode nor its settings say otherwise.
     #[doc(hidden)]
     #[must_use]
     pub fn asks_for_certificate(&self) -> bool {
@@ -122,7 +128,8 @@ impl RunJson {
                 .any(|reason| reason.contains(UNCERTIFIED_MARKER))
     }
 
-    /// Says whether it prevents certification that the run did not ask for it. If not, that is only a note.
+    /// Sets whether a run must have requested certification to be certifiable. If not, a missing request is only a
+    /// note.
     #[doc(hidden)]
     pub fn require_certification_request(&mut self, is_required: bool) {
         let (mut from, mut to) = (&mut self.not_certifiable, &mut self.notes);
@@ -145,7 +152,7 @@ impl RunJson {
             .any(|reason| target.strip_name_prefix(reason) == Some(idle_waits::NOT_CERTIFIABLE))
     }
 
-    /// Whether something prevents certification that belongs to none of the targets, such as a missing one.
+    /// Whether certification is blocked for a reason that is not specific to a listed target, such as a missing target.
     #[doc(hidden)]
     #[must_use]
     pub fn has_run_level_blocker(&self) -> bool {
@@ -157,7 +164,7 @@ impl RunJson {
             .any(|reason| is_general(reason) && !reason.contains(UNCERTIFIED_MARKER))
     }
 
-    /// Whether a target was meant to have no suite.
+    /// Whether a target was configured to run only Sonobuoy-style plugins, and no suite.
     #[must_use]
     pub fn has_only_plugins(&self, target: &TargetJson) -> bool {
         let merged_line = format!("{}: {ONLY_PLUGINS}", target.name);
@@ -165,7 +172,7 @@ impl RunJson {
         target.suite.is_none() && self.not_certifiable.iter().any(is_marker)
     }
 
-    /// What matters for a certificate: a merged run without the targets that have only plugins, if it has others.
+    /// The part of the run that matters for certification: it omits plugin-only targets, unless there are no others.
     #[must_use]
     pub fn for_certificate(&self) -> Self {
         let (plugin_targets, targets): (Vec<_>, Vec<_>) =
@@ -183,7 +190,8 @@ impl RunJson {
 }
 
 impl TargetJson {
-    /// The text of a line of `notes` or `notCertifiable`, if that is about this target.
+    /// Strips this target's name from a line of `notes` or `notCertifiable`. `None` if the line is not about this
+    /// target.
     #[doc(hidden)]
     #[must_use]
     pub fn strip_name_prefix<'a>(&self, line: &'a str) -> Option<&'a str> {

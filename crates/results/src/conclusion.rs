@@ -1,4 +1,8 @@
-//! Whether a job passes. All commands and pages get that from [`Conclusion::new`].
+//! Decides whether a job (one invocation of `multibeam run` or `merge`) passes, and with which exit status.
+//!
+//! The *verdict* is the raw result of the tests. The *conclusion* also considers the *triage*: retries, and the user's
+//! list of known failures, which is stored as `notes`. A *target* is one cluster configuration under test. All commands
+//! and reports get the conclusion from [`Conclusion::new`].
 
 use std::collections::BTreeSet;
 
@@ -15,20 +19,20 @@ use crate::triage::{
     UncheckedSkips,
 };
 
-/// The exit status for wrong input.
+/// The exit status for invalid input.
 const INVALID_INPUT_EXIT_STATUS: u8 = 3;
 
-/// What a run comes to: whether its job passes, why not, and what tries and notes have shown.
+/// A run's final result: whether its job passes, why not, and the findings about retries and known failures.
 ///
-/// A job passes only if every selected spec has a result, every suite has come to its end, and every failure is that
-/// of a spec which a note names. As JSON, this is the `conclusion` of `--json`.
+/// A job passes only if every selected spec has a result, every suite has finished, and every failure is of a spec
+/// listed as a known failure. As JSON, this is the `conclusion` of `--json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Conclusion {
     passed: bool,
     exit_status: u8,
     verdict: Verdict,
-    /// With the problems that the summary shows.
+    /// The stored triage, plus the problems derived from `run.json`.
     #[serde(flatten)]
     triage: Triage,
     #[serde(skip)]
@@ -93,7 +97,7 @@ impl Conclusion {
         self.exit_status
     }
 
-    /// Whether everything has run, be it passed or failed.
+    /// Whether everything has run, regardless of failures.
     #[must_use]
     pub fn is_complete(&self) -> bool {
         self.exit_status <= Verdict::Failed.exit_status()
@@ -105,7 +109,7 @@ impl Conclusion {
         self.passed && self.verdict == Verdict::Failed
     }
 
-    /// Why the job does not pass, for people.
+    /// Human-readable reasons why the job does not pass.
     #[must_use]
     pub fn reasons(&self) -> Vec<String> {
         let (failures, others): (Vec<_>, Vec<_>) =
@@ -124,14 +128,14 @@ impl Conclusion {
             .collect()
     }
 
-    /// The findings of tries, rounds, and notes, and all problems.
+    /// All problems, and the findings about retries, repeated rounds, and known failures.
     #[doc(hidden)]
     #[must_use]
     pub fn triage(&self) -> &Triage {
         &self.triage
     }
 
-    /// What it says beyond the verdict, in words.
+    /// The findings beyond the verdict, as sections for display.
     #[doc(hidden)]
     #[must_use]
     pub fn display_sections<'a>(&'a self) -> Vec<TriageSection<'a>> {
@@ -207,12 +211,13 @@ impl Conclusion {
     }
 }
 
-/// What the summary of a target shows, apart from known failures.
+/// The problems that a target's entry in `run.json` shows, apart from known failures.
 fn target_problems(run: &RunJson, target: &TargetJson, triage: &Triage) -> Vec<Problem> {
     let round = run.round(target);
     let problem = |kind| Problem::in_round(kind, round);
     let specs = target.specs.clone().unwrap_or_default();
-    // The summary has a hidden failure as that of a process without a name.
+    // A known failure or a stop can mask a failure of Go's `TestMain`. If the triage uncovers one, `run.json` records
+    // it as a failed process without a name.
     let is_masked_failure = |stored_problem: &Problem| {
         stored_problem.is_masked_failure() && stored_problem.target == round.target
     };

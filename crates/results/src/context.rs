@@ -1,10 +1,11 @@
-//! `context.json`: what a target ran on, and why it leaves specs out. Its report has neither.
+//! `context.json`: details that Ginkgo's report lacks about a target (one cluster configuration under test): cluster
+//! versions and components, and the reasons for skipping specs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// The file in the directory of a target. It is absent if there is nothing to say.
+/// The file's name in a target's directory. The file is omitted if it would be empty.
 pub const CONTEXT_JSON: &str = "context.json";
 
 /// The version of the file. Readers ignore any other.
@@ -13,22 +14,22 @@ pub const CONTEXT_JSON_FORMAT: u32 = 1;
 /// The label of a target that has only one shard of its specs.
 pub const SHARD_LABEL: &str = "multibeam.dev/shard";
 
-/// How the directories begin in which a merged target has the other files of its shards.
+/// The prefix of the directories in which a merged target keeps its shards' remaining files.
 pub const SHARD_DIRECTORY_PREFIX: &str = "shard-";
 
-/// What comes before the name of a fact about clusters, among the facts of a run.
+/// The prefix that distinguishes cluster properties from a run's other properties, where both are listed together.
 pub const CLUSTER_FACT_PREFIX: &str = "cluster's ";
 
-/// All values of each fact, such as `kernel`. A fact that could not be read is absent.
+/// The values of each cluster property, such as `kernel`, by name. A property that could not be read is absent.
 pub type ClusterFacts = BTreeMap<String, BTreeSet<String>>;
 
 /// The content of the file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TargetContext {
-    /// [`CONTEXT_JSON_FORMAT`].
+    /// The format version; see [`CONTEXT_JSON_FORMAT`].
     pub format: u32,
-    /// What the target's clusters were made of when the run began.
+    /// The versions and components of the target's clusters when the run started.
     pub cluster: ClusterFacts,
     /// The skips that the run file adds for this target.
     pub skips: Vec<SkipWithReason>,
@@ -53,7 +54,7 @@ impl TargetContext {
         Self { format: CONTEXT_JSON_FORMAT, skips, ..Self::default() }
     }
 
-    /// Whether there is nothing to say.
+    /// Whether there is nothing to record.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.cluster.is_empty() && self.skips.is_empty() && !self.has_official_suite

@@ -3,7 +3,7 @@
 use multibeam_ginkgo::render::RenderError;
 use multibeam_ginkgo::report::ReportError;
 
-/// Why something could not be exported.
+/// Why results could not be exported.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ExportError {
@@ -20,15 +20,15 @@ pub enum ExportError {
     Length {
         /// The file.
         file: &'static str,
-        /// Its length when it was opened.
+        /// The file's length when it was opened.
         expected: u64,
-        /// What could be read, at most one more.
+        /// The number of bytes read, at most `expected + 1`.
         found: u64,
     },
     /// The target has not ended.
     #[error("the target has not ended, so it has no result yet")]
     NotEnded,
-    /// Something cannot be read or written.
+    /// An I/O error.
     #[error("cannot read or write")]
     Io(#[from] std::io::Error),
     /// A small file cannot be written as JSON.

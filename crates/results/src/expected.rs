@@ -1,5 +1,6 @@
-//! `expected.json`: what a run or a merge was meant to have. It is written before any result, so that a gate can tell
-//! what is missing.
+//! `expected.json`: the targets (cluster configurations under test) for which a run, or a merge of runs, should produce
+//! results. The file is written before any result, so that the CI check `multibeam grid --gate` can detect missing
+//! results.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,13 +20,13 @@ pub const EXPECTED_JSON_FORMAT: u32 = 1;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ExpectedResults {
-    /// [`EXPECTED_JSON_FORMAT`].
+    /// The format version; see [`EXPECTED_JSON_FORMAT`].
     pub format: u32,
-    /// When the run or the merge began.
+    /// When the run or the merge started.
     pub created: GoTime,
-    /// How much of a matrix it covers.
+    /// How much of a matrix the run covers.
     pub scope: MatrixScope,
-    /// Its run file, if the user gave one.
+    /// The run file, if the user gave one.
     pub run_file: Option<RunFileOutline>,
     /// The targets that need results, by name.
     pub targets: BTreeMap<String, ExpectedTarget>,
@@ -34,19 +35,20 @@ pub struct ExpectedResults {
     /// The name of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
-    /// The SHA-256 of the filters of its targets.
+    /// The SHA-256 of the targets' filters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub selection: Option<String>,
-    /// The pipeline or workflow run of its job, if the CI system says that.
+    /// The job's pipeline or workflow run, if the CI system provides it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub pipeline: Option<String>,
-    /// Why the run did not start. It then has no other file.
+    /// Why the run did not start. Such a run has no other result file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub not_started: Option<String>,
 }
 
 impl ExpectedResults {
-    /// Whether another run was meant to have the same specs in the same targets. Version 0.6 recorded no selection.
+    /// Whether another run was meant to have the same specs in the same targets. Filters are not compared for files of
+    /// version 0.6, which lack `selection`.
     #[must_use]
     pub fn has_same_selection(&self, other: &Self) -> bool {
         let selections = self.selection.as_ref().zip(other.selection.as_ref());
@@ -55,8 +57,7 @@ impl ExpectedResults {
             && selections.is_none_or(|(ours, theirs)| ours == theirs)
     }
 
-    /// What stands for the summary of a run that has none: all its targets are incomplete for this cause, and have no
-    /// directory.
+    /// A placeholder for a missing `run.json`: all targets are incomplete with this cause, and have no directory.
     #[must_use]
     pub fn placeholder_summary(&self, run: String, cause: &str) -> RunJson {
         let verdict = Some(Verdict::Incomplete);
@@ -87,23 +88,23 @@ pub enum MatrixScope {
     Merged,
 }
 
-/// A run file.
+/// The name and targets of a run file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunFileOutline {
-    /// Its key `name`.
+    /// The run file's `name` key.
     pub name: String,
-    /// Its file name, without the directory.
+    /// The file name, without the directory.
     pub file: String,
-    /// All its targets, including those of other jobs.
+    /// All targets in the file, including those of other jobs.
     pub targets: BTreeSet<String>,
 }
 
-/// A target that needs results. Its report has its focus, skip, and label filter.
+/// A target that needs results. Its focus, skip, and label filter are not stored here, but in its Ginkgo report.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpectedTarget {
-    /// Its labels.
+    /// The target's labels.
     pub labels: BTreeMap<String, String>,
-    /// In a merge, the ids of the runs that it consists of.
+    /// In a merge, the IDs of the runs that make up the target.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub jobs: BTreeSet<String>,
 }

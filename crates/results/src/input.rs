@@ -6,16 +6,17 @@ use crate::error::ExportError;
 
 /// A file to read, and its length.
 pub struct Input<'a> {
-    /// Its name, for messages.
+    /// The file's name, for messages.
     pub name: &'static str,
-    /// Its length in bytes.
+    /// The file's length in bytes.
     pub bytes: u64,
-    /// Its content.
+    /// The file's content.
     pub content: &'a mut dyn Read,
 }
 
 impl Input<'_> {
-    /// Checks that the file had the expected length. `bytes_read` bytes were read, at most that many.
+    /// Checks that the file had the expected length, given that the caller has read `bytes_read` bytes. Tries to read
+    /// one more byte, to detect a file that has grown.
     pub(crate) fn check_length(self, bytes_read: u64) -> Result<(), ExportError> {
         let extra_bytes = self.content.read(&mut [0])?;
         let bytes_read = bytes_read.saturating_add(u64::try_from(extra_bytes).unwrap_or_default());

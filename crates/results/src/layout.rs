@@ -1,14 +1,15 @@
-//! The files of a run: their names in the run's directory and in the directories of its targets.
+//! The names of the files in a run's results directory, which has a subdirectory for each target (cluster configuration
+//! under test).
 
 use std::path::{Component, Path, PathBuf};
 
 /// The summary of a run, see [`run_json`](crate::run_json).
 pub const RUN_JSON: &str = "run.json";
 
-/// The page of a run, which shows its failures and what ran when.
+/// A run's HTML report, with its failures and timeline.
 pub const PAGE: &str = "index.html";
 
-/// The plan of a run and when things went wrong, as its coordinator has seen it.
+/// The run's schedule, and the times at which problems occurred.
 pub const TIMELINE: &str = "timeline.json";
 
 /// One JUnit file for all targets of a run, if the run file asks for it.
@@ -54,13 +55,13 @@ impl RunDirectory {
         Self { path: path.to_owned() }
     }
 
-    /// Where the reports are.
+    /// The directory's path.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// The results directory that it lies in.
+    /// The parent directory, which holds all runs.
     #[must_use]
     pub fn results(&self) -> &Path {
         self.path.parent().unwrap_or(Path::new("."))
@@ -72,25 +73,25 @@ impl RunDirectory {
         self.path.file_name().unwrap_or_default().to_string_lossy().into_owned()
     }
 
-    /// The summary.
+    /// The path of `run.json`.
     #[must_use]
     pub fn summary(&self) -> PathBuf {
         self.path.join(RUN_JSON)
     }
 
-    /// Files for the program itself.
+    /// The directory with Multibeam's internal files.
     #[must_use]
     pub fn hidden(&self) -> PathBuf {
         self.path.join(".multibeam")
     }
 
-    /// The run's ledger.
+    /// The run's ledger: the on-disk record of each scheduling decision and result.
     #[must_use]
     pub fn ledger(&self) -> PathBuf {
         self.hidden().join("ledger")
     }
 
-    /// The socket of the program that runs it.
+    /// The control socket of the `multibeam` process that owns the run.
     #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.hidden().join("control.sock")
@@ -102,31 +103,31 @@ impl RunDirectory {
         self.hidden().join("workers")
     }
 
-    /// A file that is locked while any of its suite processes is running.
+    /// A file that is locked while any of the run's suite processes is running.
     #[must_use]
     pub fn alive(&self) -> PathBuf {
         self.hidden().join("alive.lock")
     }
 
-    /// A file that the program that runs it keeps locked.
+    /// A file that the owning `multibeam` process keeps locked.
     #[must_use]
     pub fn owner(&self) -> PathBuf {
         self.hidden().join("owner.lock")
     }
 
-    /// A file that releases before 0.6 keep until the run is in its ledger.
+    /// A marker file that releases before 0.6 keep until the ledger has recorded the run.
     #[must_use]
     pub fn starting(&self) -> PathBuf {
         self.hidden().join("starting")
     }
 
-    /// The run as it was checked, for a program in the background that is to begin it.
+    /// The validated run configuration, for the background process that will start the run.
     #[must_use]
     pub fn prepared(&self) -> PathBuf {
         self.hidden().join("prepared.json")
     }
 
-    /// A file with the run's name. The name is also in the ledger, but only one program can open that.
+    /// A file with the run's name. The ledger also has the name, but only one process at a time can open the ledger.
     #[must_use]
     pub fn title(&self) -> PathBuf {
         self.hidden().join("name")

@@ -1,13 +1,12 @@
-//! The results of a run: names and types for everyone who writes or reads them.
+//! The file names and types of a run's results, shared by their writers and readers.
 //!
-//! [`layout`] has the names of all files, and [`run_json`] the types of the summary. [`status`] turns a
-//! summary into a status that can be shown. [`export`] writes results in the formats of other tools, and [`build`]
-//! reads what Prow writes. The
-//! content of `e2e.log`, `junit_01.xml`, and `report.json` is defined by Ginkgo: the crate `ginkgo` writes
-//! and reads them.
+//! [`layout`] names all files. [`run_json`] defines `run.json`, the summary of a run, and [`status`] converts that
+//! summary for display. [`export`] writes results in the formats of other tools, and [`build`] reads Prow's build
+//! metadata. Ginkgo defines the content of `e2e.log`, `junit_01.xml`, and `report.json`, so the `ginkgo` crate writes
+//! and reads those files.
 //!
-//! The crate opens no files. It gets readers and writers, and copies in pieces, so that logs may have any
-//! size. The same results give the same bytes.
+//! The crate opens no files. It streams between readers and writers, so logs may have any size. Its output is
+//! deterministic.
 
 pub mod archive;
 pub mod build;

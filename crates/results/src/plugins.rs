@@ -1,10 +1,11 @@
-//! The files of plugins, and `plugin.json`: what became of one plugin on one target.
+//! The result files of Sonobuoy-style plugins, and `plugin.json`: the outcome of one plugin on one target (a cluster
+//! configuration under test).
 //!
 //! ```text
 //! TARGET/plugins/NAME/plugin.json
-//!                     results/NODE/...        what it has handed back
-//!                     partial/NODE/...        what it had written when it was given up
-//!                     logs/NODE/CONTAINER.txt
+//! TARGET/plugins/NAME/results/NODE/... (the plugin's complete results)
+//! TARGET/plugins/NAME/partial/NODE/... (files from pods that delivered no results)
+//! TARGET/plugins/NAME/logs/NODE/CONTAINER.txt
 //! ```
 
 use multibeam_ginkgo::report::GoTime;
@@ -13,10 +14,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::run_json::RunJson;
 
-/// The directory of a target with a directory for each plugin.
+/// The subdirectory of a target that holds one directory per plugin.
 pub const PLUGINS: &str = "plugins";
 
-/// Why a run without a suite cannot be certified. This is how its summary says that it has none.
+/// Why a run without a suite cannot be certified. In `run.json`, this text is also what marks such a run.
 pub const ONLY_PLUGINS: &str = "only plugins ran";
 
 /// The summary of a plugin.
@@ -25,7 +26,7 @@ pub const PLUGIN_JSON: &str = "plugin.json";
 /// The version of [`PluginJson`].
 pub const PLUGIN_JSON_FORMAT: u32 = 1;
 
-/// The directory with the results of each pod. They are only there if they are whole.
+/// The directory with the results of each pod. Only complete results are stored there.
 pub const RESULTS: &str = "results";
 
 /// The directory with the files of pods that have no results.
@@ -34,7 +35,7 @@ pub const PARTIAL: &str = "partial";
 /// The directory with the logs of each pod.
 pub const LOGS: &str = "logs";
 
-/// What stands for the node of a Job.
+/// The placeholder node name for a Job plugin.
 pub const GLOBAL: &str = "global";
 
 /// A plugin on a target.
@@ -43,46 +44,46 @@ pub const GLOBAL: &str = "global";
 pub struct PluginJson {
     /// [`PLUGIN_JSON_FORMAT`].
     pub format: u32,
-    /// Its name, and that of its directory.
+    /// The plugin's name, which is also its directory's.
     pub name: String,
-    /// Whether it runs once or on each node.
+    /// Whether the plugin runs once or on each node.
     pub driver: Driver,
-    /// How its results are read.
+    /// How the result files are parsed.
     pub result_format: ResultFormat,
-    /// The names of the files that are read. If there are none, their endings decide.
+    /// The names of the files to parse. If empty, files are chosen by extension.
     pub result_files: Vec<String>,
-    /// Its image, as it is defined.
+    /// The image in the plugin's definition.
     pub image: String,
-    /// The cluster that it ran on.
+    /// The cluster that the plugin ran on.
     pub cluster: Option<String>,
-    /// How far it is.
+    /// The plugin's lifecycle state.
     pub state: State,
-    /// When it started.
+    /// When the plugin started.
     pub started: Option<GoTime>,
-    /// When it ended.
+    /// When the plugin ended.
     pub ended: Option<GoTime>,
-    /// How it ended.
+    /// The plugin's verdict.
     pub verdict: Option<Verdict>,
-    /// Why its results are not whole.
+    /// Why the results are incomplete.
     pub cause: Option<String>,
-    /// How many of its tests passed.
+    /// How many tests passed.
     pub passed: u32,
-    /// How many failed.
+    /// How many tests failed.
     pub failed: u32,
-    /// How many did neither.
+    /// How many tests neither passed nor failed.
     pub skipped: u32,
-    /// Its pods.
+    /// The plugin's pods.
     pub pods: Vec<PodJson>,
 }
 
 /// The pod of a Job, or that of a DaemonSet on one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PodJson {
-    /// Its node, or [`GLOBAL`].
+    /// The pod's node, or [`GLOBAL`].
     pub node: String,
-    /// Its name.
+    /// The pod's name.
     pub pod: String,
-    /// Why it has no results. It begins with `timeout` if it took too long.
+    /// Why the pod has no results. Starts with `timeout` if it took too long.
     pub error: Option<String>,
 }
 
@@ -106,23 +107,23 @@ pub enum ResultFormat {
     Gojson,
     /// As Sonobuoy's own YAML.
     Manual,
-    /// Not at all.
+    /// Not parsed.
     #[default]
     Raw,
 }
 
-/// How far a plugin is.
+/// A plugin's lifecycle state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum State {
-    /// It is not its turn yet.
+    /// Not started yet.
     #[default]
     Waiting,
-    /// It may have pods.
+    /// Started; pods may exist.
     Running,
-    /// The run was stopped before its end. It has no pods.
+    /// The run was stopped before the plugin finished. No pods exist.
     Stopped,
-    /// It has a verdict.
+    /// Finished, with a verdict.
     Ended,
 }
 
@@ -141,7 +142,7 @@ impl ResultFormat {
 }
 
 impl PluginJson {
-    /// Whether a file with this name is read, by Sonobuoy's rule.
+    /// Whether Sonobuoy would parse a file with this name as a result file.
     #[must_use]
     pub fn is_result_file(&self, name: &str) -> bool {
         match self.result_format {
@@ -159,7 +160,7 @@ impl PluginJson {
         self.verdict.is_some_and(|verdict| verdict <= Verdict::Failed)
     }
 
-    /// The plugin's verdict as a part of this run: one that has not ended is incomplete if the run does not go on.
+    /// The plugin's verdict within this run. An unfinished plugin is incomplete if the run was stopped or cancelled.
     #[must_use]
     pub fn verdict_in(&self, run: &RunJson) -> Option<Verdict> {
         let is_halted = run.resumable || run.cancelled_by.is_some() || self.state == State::Stopped;
@@ -177,8 +178,8 @@ pub fn latest(times: impl IntoIterator<Item = Option<GoTime>>) -> Option<GoTime>
     times.into_iter().flatten().max_by(GoTime::cmp_instant)
 }
 
-/// Makes the verdict and the end of a run those of its targets and all of its plugins. Targets stay as they are, so
-/// that a plugin cannot change what a certificate rests on.
+/// Recomputes a run's verdict and end time from its targets and all its plugins. Targets are unchanged, so that a
+/// plugin cannot affect certification.
 pub fn conclude(run: &mut RunJson, plugins: &[PluginJson]) {
     run.resumable |= plugins.iter().any(|plugin| plugin.state == State::Stopped);
     let target_verdicts = run.targets.iter().map(|target| target.verdict);

@@ -1,4 +1,8 @@
-//! What keeps a job from passing.
+//! The reasons why a job (one invocation of `multibeam run` or `merge`) can fail, and their messages.
+//!
+//! A *known failure* is a spec that the user lists as allowed to fail. A known failure or a stop makes a suite process
+//! exit with an error, which can mask a failure of Go's `TestMain`. Multibeam reruns the process's other specs to
+//! detect that.
 
 use std::fmt;
 
@@ -8,35 +12,35 @@ use serde::{Deserialize, Serialize};
 /// One reason why a job does not pass.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Problem {
-    /// What is wrong.
+    /// The kind of problem.
     pub kind: ProblemKind,
-    /// The user's name of the target; empty if it concerns the whole run.
+    /// The name of the target (cluster configuration under test); empty if the problem concerns the whole run.
     pub target: String,
-    /// The round of the target, from 1.
+    /// The target's `--repeat` round, from 1.
     pub round: u32,
-    /// The spec or plugin, or more words; may be empty.
+    /// The spec, the plugin, or further detail; may be empty.
     pub subject: String,
 }
 
-/// What is wrong.
+/// The kinds of [`Problem`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ProblemKind {
     /// The verdict is neither passed nor failed.
     Incomplete,
-    /// The run's program has ended before it had examined the results.
+    /// `multibeam` exited before it had finished checking the results, such as against the known failures.
     Unexamined,
-    /// The run's program has ended with an error.
+    /// `multibeam` exited with an error.
     JobError,
     /// A suite node failed.
     SuiteNode,
     /// A suite process failed outside of specs and suite nodes.
     Process,
-    /// The specs that shared a process with a known failure do not pass without it.
+    /// The specs that shared a process with a known failure do not pass when rerun without it.
     Masked,
-    /// The specs of a process that was stopped or lost do not pass in one that comes to its end.
+    /// The specs of a stopped or lost process do not pass when rerun in a process that finishes.
     MaskedByStop,
-    /// A spec shared a process with a known failure, and no filter lets it run without that.
+    /// A spec shared a process with a known failure, and no filter can select it without that failure.
     Inseparable,
     /// The suite failed for a reason of its own.
     Suite,
@@ -44,21 +48,21 @@ pub enum ProblemKind {
     Plugin,
     /// A selected spec has no result.
     NoResult,
-    /// A spec ended its process.
+    /// A spec crashed its process.
     Crash,
-    /// A spec did not run to its end.
+    /// A spec was interrupted or aborted.
     CutShort,
-    /// A spec without a note did not run, because of a failure in its Ordered container.
+    /// A spec that is not a known failure did not run, because of a failure in its Ordered container.
     HeldBack,
-    /// A spec without a note failed.
+    /// A spec that is not a known failure failed.
     Failure,
-    /// A spec that was to run again is not in the suite.
+    /// A spec to be rerun is not in the suite.
     Missing,
-    /// All specs that were to run again have skipped themselves.
+    /// All specs to be rerun skipped themselves.
     AllSkipped,
-    /// The earlier results lack something that running specs again cannot make up for.
+    /// This run is a rerun, and the original run has a problem that rerunning specs cannot fix.
     Inherited,
-    /// An earlier release has stored only a sentence.
+    /// A problem that an earlier release stored only as a message.
     Stated,
 }
 
@@ -75,7 +79,7 @@ impl Problem {
         Self { target: round.target.to_owned(), round: round.number, ..Self::new(kind) }
     }
 
-    /// Whether it is a failure of `TestMain` that a stop or a known failure had hidden.
+    /// Whether this is a `TestMain` failure that a stop or a known failure had masked.
     #[must_use]
     pub fn is_masked_failure(&self) -> bool {
         matches!(self.kind, ProblemKind::Masked | ProblemKind::MaskedByStop)

@@ -1,4 +1,4 @@
-//! `conformance.yaml`: the suite's own list of required tests, in Kubernetes' shape.
+//! Writes `conformance.yaml`: the suite's own list of required tests, in Kubernetes' format.
 
 use std::io::{self, Write};
 

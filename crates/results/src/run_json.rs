@@ -1,4 +1,5 @@
-//! `run.json`: the summary of a run, for people and scripts. The aggregator makes it from the ledger.
+//! `run.json`: the summary of a run, for people and scripts. It is generated from the ledger, the run's on-disk record
+//! of decisions and results.
 //!
 //! Keys that were added after the first release have defaults, so that older files can be read.
 
@@ -14,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use crate::compat::STOPPED_CAUSE;
 use crate::layout::is_plain_name;
 
-/// The version of `run.json`. It is increased when a reader of the old one would misread the new one.
+/// The format version of `run.json`. It is increased when existing readers would misread a new file.
 pub const RUN_JSON_FORMAT: u32 = 1;
 
-/// A run.
+/// The contents of `run.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RunJson {
@@ -26,80 +27,81 @@ pub struct RunJson {
     /// The version of Multibeam that made the results; empty if it is not known.
     #[serde(default)]
     pub multibeam: String,
-    /// Its id.
+    /// The run's ID.
     pub run: String,
-    /// Its name.
+    /// The run's name.
     pub name: String,
-    /// The run whose failures it repeats.
+    /// The run whose failures this one reruns.
     pub rerun_of: Option<String>,
-    /// The mode that selected its specs, if one did.
+    /// The mode that selected the specs, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mode: Option<RunMode>,
-    /// Why its results cannot be used for a certificate; empty when they can.
+    /// Why the results cannot be used for certification; empty when they can.
     pub not_certifiable: Vec<String>,
-    /// What else a reviewer should know. None of it prevents a certificate.
+    /// Notes for a reviewer. They do not prevent certification.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub notes: Vec<String>,
-    /// When it was created.
+    /// When the run was created.
     pub started: GoTime,
-    /// When it ended.
+    /// When the run ended.
     pub ended: Option<GoTime>,
-    /// Who cancelled it.
+    /// Who cancelled the run.
     pub cancelled_by: Option<String>,
-    /// When it was resumed.
+    /// The times at which the run was resumed.
     pub resumed: Vec<GoTime>,
-    /// The worst verdict of its targets; absent while one of them has none.
+    /// The worst verdict of the targets; absent while one of them has none.
     pub verdict: Option<Verdict>,
-    /// Whether it was stopped, and `run --resume` continues it. Its verdict is then incomplete, and it has no end.
+    /// Whether the run was stopped, and `run --resume` can continue it. The verdict is then incomplete, and `ended`
+    /// absent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub resumable: bool,
     /// The seed of every process.
     pub seed: i64,
     /// Whether the run file asks for one JUnit file with all targets.
     pub matrix_junit: bool,
-    /// Its targets, in the run file's order.
+    /// The targets, in the run file's order.
     pub targets: Vec<TargetJson>,
-    /// What was removed from clusters.
+    /// The objects that were deleted from clusters.
     pub cleaned: Vec<CleanedJson>,
 }
 
-/// A target.
+/// The entry in `run.json` for a target: one system under test, with its clusters.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetJson {
-    /// Its name.
+    /// The target's name.
     pub name: String,
-    /// The directory of its files.
+    /// The directory with the target's files.
     pub dir: String,
-    /// Its labels.
+    /// The target's labels.
     pub labels: BTreeMap<String, String>,
-    /// Its clusters' names.
+    /// The names of the target's clusters.
     pub clusters: Vec<String>,
-    /// How it ended.
+    /// The target's verdict.
     pub verdict: Option<Verdict>,
     /// Why specs were not run, if any were not.
     pub cause: Option<String>,
-    /// When it started.
+    /// When the target started.
     pub started: Option<GoTime>,
-    /// When it ended.
+    /// When the target ended.
     pub ended: Option<GoTime>,
-    /// How long it should take and how long it took; absent if it was not planned.
+    /// The forecast and actual durations; absent if the target was not planned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub planned: Option<PlannedJson>,
-    /// Its suite; absent when it was not discovered.
+    /// The suite; absent if it was not discovered.
     pub suite: Option<SuiteJson>,
-    /// Its specs in numbers; absent when its suite was not discovered.
+    /// Spec counts; absent if the suite was not discovered.
     pub specs: Option<SpecsJson>,
     /// Selected specs that neither passed nor skipped themselves.
     pub failures: Vec<SpecStateJson>,
-    /// Its sessions.
+    /// The target's sessions: each is one Ginkgo run on one cluster.
     pub sessions: Vec<SessionJson>,
     /// Attempts that were lost, and why.
     pub lost_attempts: Vec<LostAttemptJson>,
-    /// Suite processes that failed although nothing that they reported did.
+    /// Suite processes that failed without reporting a failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed_processes: Vec<FailedProcessJson>,
-    /// Workers that were refused for it.
+    /// Workers (which start suite processes) that were not allowed to run this target.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refused_workers: Vec<RefusedWorkerJson>,
     /// Output of suite processes that was not kept.
@@ -111,19 +113,19 @@ pub struct TargetJson {
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PlannedJson {
-    /// How long it should take.
+    /// The expected duration.
     pub expected_seconds: f64,
-    /// One in ten such targets ends earlier. 0 if the plan [is a guess](Self::is_guess).
+    /// The 10th percentile of the forecast. 0 if the plan [is a guess](Self::is_guess).
     pub low_seconds: f64,
-    /// One in ten such targets ends later.
+    /// The 90th percentile of the forecast.
     pub high_seconds: f64,
-    /// How long it took. Absent if it has not ended, or if it was resumed: it is not known how much of the
-    /// pause before a resume was work.
+    /// The actual duration. Absent if the target has not ended, or if it was resumed: it is not known how much of the
+    /// time before a resume was work.
     pub actual_seconds: Option<f64>,
 }
 
 impl PlannedJson {
-    /// Whether most of the durations behind the plan are guesses. Its times then mean nothing.
+    /// Whether most of the spec durations behind the forecast are guesses, which makes the forecast meaningless.
     #[must_use]
     pub fn is_guess(&self) -> bool {
         self.low_seconds <= 0.0
@@ -134,28 +136,28 @@ impl PlannedJson {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SuiteJson {
-    /// SHA-256 of its binary, in hex.
+    /// SHA-256 of the suite binary, in hex.
     pub digest: String,
-    /// SHA-256 of what discovery found, in hex.
+    /// SHA-256 of the discovered spec catalog, in hex.
     pub catalog_digest: String,
-    /// The version that it reports.
+    /// The version that the suite reports.
     pub version: Option<String>,
-    /// The version of Ginkgo it was built with, as far as that is known.
+    /// The suite's Ginkgo version, or a range if the exact version is unknown.
     pub ginkgo: String,
     /// The suite's arguments, without those that differ between processes. Secrets are redacted.
     pub arguments: Vec<String>,
-    /// Names of the variables that the run file adds to its environment; their values may be secrets.
+    /// Names of the environment variables that the run file adds. Values are omitted because they may be secrets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub environment: Vec<String>,
 }
 
-/// Specs in numbers.
+/// Spec counts.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SpecsJson {
-    /// In the suite.
+    /// All specs in the suite.
     pub total: u32,
-    /// Selected.
+    /// Specs that the filters select.
     pub selected: u32,
     /// Selected specs by state, without those that were not run.
     pub states: BTreeMap<SpecState, u32>,
@@ -171,55 +173,56 @@ pub struct SpecsJson {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SpecStateJson {
-    /// Its full text.
+    /// The spec's full text.
     pub spec: String,
-    /// Its state.
+    /// The spec's final state.
     pub state: SpecState,
-    /// Why it ended, if its report does not say so: it reached its time limit, or was lost.
+    /// Why the spec ended, if its report does not say so: it timed out, or was lost.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
 }
 
-/// A session.
+/// A session: one Ginkgo run on one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SessionJson {
-    /// Its number.
+    /// The session's number.
     pub session: u32,
-    /// Its cluster's name.
+    /// The cluster's name.
     pub cluster: String,
-    /// Whether it was lost; absent while it is open.
+    /// Whether the session was lost; absent while it is open.
     pub lost: Option<bool>,
-    /// How many reports in `report.json` are from it. Those of the first session come first, and so on. Absent in
-    /// older files.
+    /// How many reports in `report.json` are from this session. Reports are in session order. Absent in older files.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reports: Option<usize>,
 }
 
-/// A lost attempt.
+/// An attempt to run a group (one spec, or an Ordered container) that was lost, for example because its worker stopped
+/// responding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct LostAttemptJson {
-    /// The attempt, such as `t0g12#1`.
+    /// The attempt's ID, such as `t0g12#1` (target 0, group 12, attempt 1).
     pub attempt: String,
-    /// The selected specs of its group, by full text.
+    /// The group's selected specs, by full text.
     pub specs: Vec<String>,
-    /// The process it was assigned to, such as `s0p3`.
+    /// The assigned process, such as `s0p3` (session 0, process 3).
     pub process: String,
     /// The worker of the attempt's process.
     pub worker: String,
-    /// Its cluster's name.
+    /// The cluster's name.
     pub cluster: Option<String>,
-    /// Why it was lost.
+    /// Why the attempt was lost.
     pub cause: String,
-    /// What it had reported. Failures always count, and the rest only when `final` is set.
+    /// The results reported before the loss. Failures always count. Other results count only if this was the last
+    /// attempt.
     pub reported: Vec<SpecStateJson>,
     /// Whether no further attempt was made.
     #[serde(rename = "final")]
     pub last: bool,
 }
 
-/// A clean-up.
+/// The objects deleted from one cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CleanedJson {
@@ -235,11 +238,11 @@ pub struct CleanedJson {
 pub struct FailedProcessJson {
     /// The process, such as `s0p3`.
     pub process: String,
-    /// Its cluster's name.
+    /// The cluster's name.
     pub cluster: String,
-    /// How it failed.
+    /// How the process failed.
     pub reason: String,
-    /// The end of what it wrote outside of specs and suite nodes.
+    /// The tail of the process's output outside of specs and suite nodes.
     pub output: String,
 }
 
@@ -247,11 +250,11 @@ pub struct FailedProcessJson {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RefusedWorkerJson {
-    /// Its id.
+    /// The worker's ID.
     pub worker: String,
-    /// Its cluster's name.
+    /// The cluster's name.
     pub cluster: String,
-    /// Why, and what to do.
+    /// Why the worker was refused, and what to do.
     pub reason: String,
 }
 
@@ -261,11 +264,11 @@ pub struct RefusedWorkerJson {
 pub struct CutOutputJson {
     /// The process, such as `s0p3`.
     pub process: String,
-    /// Its cluster's name.
+    /// The cluster's name.
     pub cluster: String,
-    /// How much of it, in bytes.
+    /// How many bytes were dropped.
     pub bytes: u64,
-    /// Why.
+    /// Why the output was dropped.
     pub reason: String,
 }
 
@@ -273,19 +276,19 @@ pub struct CutOutputJson {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RunJsonError {
-    /// It is not valid JSON, or a key is missing.
+    /// The file is not valid JSON, or a key is missing.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    /// It is of another format.
+    /// The file has an unsupported format version.
     #[error("expected format {RUN_JSON_FORMAT}, found {found}")]
     Format {
-        /// Its format.
+        /// The file's format version.
         found: u32,
     },
     /// A target's directory would lie outside of the run's.
     #[error("the directory {dir:?} of a target is not a plain name")]
     Directory {
-        /// What it says.
+        /// The directory that the file names.
         dir: String,
     },
 }
@@ -293,7 +296,7 @@ pub enum RunJsonError {
 // === impl RunJsonError ===
 
 impl RunJsonError {
-    /// What the user can do.
+    /// Advice for the user.
     #[must_use]
     pub fn hint(&self) -> &'static str {
         match self {
@@ -358,7 +361,7 @@ impl RunJson {
         self
     }
 
-    /// Whether a cancel or a stop may have interrupted specs. That says nothing about them.
+    /// Whether a cancellation or a stop may have interrupted specs. Such specs are not failures.
     #[doc(hidden)]
     #[must_use]
     pub fn is_cut_short(&self) -> bool {
@@ -378,7 +381,7 @@ impl RunJson {
 // === impl TargetJson ===
 
 impl TargetJson {
-    /// Why the CNCF may not accept results that pass all its rules, for people.
+    /// A warning if the target ran on several clusters. The CNCF may reject such results even if they meet its rules.
     #[doc(hidden)]
     #[must_use]
     pub fn multi_cluster_warning(&self) -> Option<String> {
@@ -399,7 +402,7 @@ impl TargetJson {
     }
 }
 
-/// Converts a time.
+/// Converts a Go time to a [`Timestamp`].
 #[must_use]
 pub fn timestamp(time: &GoTime) -> Timestamp {
     let (seconds, nanos) = time.to_unix();

@@ -1,4 +1,5 @@
-//! Making the status of a run from its summary, when nobody has watched its events.
+//! Builds the [`RunStatus`] that users see from a run's summary file, `run.json`, optionally with details from the
+//! run's live events. A *target* is one cluster configuration under test.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use multibeam_model::status::{Failure, RefusedWorker, RunStatus, TargetStatus};
 use crate::compat::{is_forced_stop, parse_cause};
 use crate::run_json::{PlannedJson, RunJson, timestamp};
 
-/// The name for failed suite nodes. A summary has only their number.
+/// The placeholder name for a failed suite node, such as `BeforeSuite`. `run.json` only counts such failures.
 pub const SUITE_NODE: &str = "suite node";
 
 fn forecast_from_json(json: PlannedJson) -> InitialForecast {
@@ -24,8 +25,8 @@ fn forecast_from_json(json: PlannedJson) -> InitialForecast {
     }
 }
 
-/// The last status of a run, as far as the summary tells. If the run has not ended, the time of its last work
-/// is unknown, and [`RunStatus::updated`] is zero.
+/// The run's last status according to `run.json`. If the run has not ended, the time of its last activity is unknown,
+/// and [`RunStatus::updated`] is zero.
 #[must_use]
 pub fn status_of(summary: &RunJson) -> RunStatus {
     let resumed = summary.resumed.last().map(timestamp);
@@ -73,7 +74,7 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
             name: target.name.clone(),
             refused: refused.collect(),
             prepared: target.suite.is_some(),
-            // The plan was for the whole run.
+            // The forecast covers the whole run, so it does not apply after a resume.
             planned: target.planned.filter(|_| resumed.is_none()).map(forecast_from_json),
             selected: specs.selected,
             done: specs.states.values().sum(),
@@ -102,8 +103,8 @@ pub fn status_of(summary: &RunJson) -> RunStatus {
     }
 }
 
-/// The final status of a run that was watched. The numbers come from the summary, because events do not tell
-/// how lost specs ended, and those of a resumed run begin at the resume. Messages come from the events.
+/// The final status of a run whose events were watched. Counts come from `run.json`, because events do not say how lost
+/// specs ended, and a resumed run's events start at the resume. Messages come from the events.
 #[must_use]
 pub fn end_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
     let mut status = status_of(summary);
@@ -121,7 +122,8 @@ pub fn end_status(summary: &RunJson, live_status: &RunStatus) -> RunStatus {
                 failure.message.clone_from(&from_events.message);
             }
         }
-        // The watched status may itself be made from a summary, where no failure has an attempt.
+        // `node_failures` may include specs: if `live_status` was itself built from `run.json`, none of its failures
+        // has an attempt.
         let listed_specs = BTreeSet::from_iter(target.failures.iter().map(|failure| &failure.spec));
         let is_new = |node: &&Failure| {
             node.spec != FailedProcess::NAME && !listed_specs.contains(&node.spec)

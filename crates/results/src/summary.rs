@@ -1,4 +1,7 @@
-//! The state, the counts, and the conclusion of a run. Every output takes them from a [`Summary`].
+//! A run's state, spec counts, and result, as every output displays them.
+//!
+//! The *verdict* is the raw result of the tests. The *conclusion* also considers known failures, and decides whether
+//! the job (the `multibeam` invocation) passes. A *target* is one cluster configuration under test.
 
 mod counts;
 mod interruption;
@@ -22,31 +25,31 @@ use crate::conclusion::Conclusion;
 use crate::run_json::RunJson;
 use crate::status::end_status;
 
-/// A run at one moment.
+/// A snapshot of a run, for display.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Summary<'a> {
-    /// Where the run is in its life.
+    /// The run's lifecycle state.
     pub state: RunState,
-    /// Its verdict, once its process has nothing left to do. It is `passed` only if the job passes.
+    /// The verdict, once the run's process has nothing left to do. It is `passed` only if the job passes.
     pub verdict: Option<Verdict>,
-    /// Whether its job passes, if that is known.
+    /// Whether the job passes, if that is known.
     pub conclusion: Option<Conclusion>,
-    /// Its targets, in the order of the status.
+    /// The targets, in the same order as in `status`.
     pub targets: Vec<TargetSummary>,
-    /// The command that continues it, if there is one.
+    /// The command that resumes the run, if there is one.
     pub resume_command: Option<String>,
     /// The details: names, messages, clusters, and running specs.
     pub status: Cow<'a, RunStatus>,
 }
 
-/// A target at one moment.
+/// A snapshot of a target, for display.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TargetSummary {
-    /// Its specs in numbers.
+    /// The target's spec counts.
     pub counts: SpecResultCounts,
     /// Why specs were not run, if any were not.
     pub cause: Option<HaltCause>,
-    /// How long it has run; `None` if it has not started, or the time of its last activity is unknown.
+    /// How long the target has run; `None` if it has not started, or the time of its last activity is unknown.
     pub elapsed: Option<Duration>,
     interruption: Interruption,
 }
@@ -70,14 +73,15 @@ impl fmt::Display for HaltCause {
 }
 
 impl<'a> Summary<'a> {
-    /// The summary of a run whose coordinator reports its status.
+    /// The summary of a run from its live status.
     #[must_use]
     pub fn live(status: Cow<'a, RunStatus>) -> Self {
         let interruptions = status.targets.iter().map(Interruption::live).collect();
         Self::new(RunState::from_status(&status), status, interruptions)
     }
 
-    /// The summary of a run from its `run.json`. `live_status` adds what only its events tell.
+    /// The summary of a run from its `run.json`. `live_status` is built from the run's events, and adds details that
+    /// the file lacks.
     #[must_use]
     pub fn from_run_json(run: &RunJson, state: RunState, live_status: &RunStatus) -> Self {
         let mut status = end_status(run, live_status);
@@ -89,7 +93,7 @@ impl<'a> Summary<'a> {
         Self::new(state, Cow::Owned(status), interruptions)
     }
 
-    /// The summary of a run whose results are not at hand.
+    /// The summary of a run whose results are unavailable.
     #[must_use]
     pub fn without_results(state: RunState, status: RunStatus) -> Self {
         Self::new(state, Cow::Owned(status), Vec::new())
@@ -120,7 +124,7 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Adds the conclusion, if the suite has a verdict. With `None`, it cannot be read.
+    /// Adds the conclusion, if the suite has a verdict. `None` means that the conclusion could not be read.
     #[must_use]
     pub fn with_conclusion(mut self, conclusion: Option<Conclusion>) -> Self {
         let job_verdict = match conclusion.as_ref().map(Conclusion::exit_status) {
@@ -135,7 +139,7 @@ impl<'a> Summary<'a> {
         self
     }
 
-    /// The specs of all targets in numbers.
+    /// Spec counts over all targets.
     #[must_use]
     pub fn counts(&self) -> SpecResultCounts {
         self.targets.iter().map(|target| target.counts).sum()
@@ -164,7 +168,7 @@ impl<'a> Summary<'a> {
         verdict.map_or_else(|| self.state.to_string(), |verdict| verdict.to_string())
     }
 
-    /// What has to follow the verdict if that alone would mislead.
+    /// A suffix for the verdict, if the verdict alone would mislead.
     #[must_use]
     pub fn verdict_caveat(&self) -> &'static str {
         let conclusion = self.conclusion.as_ref().filter(|_| self.verdict.is_some());
@@ -175,7 +179,7 @@ impl<'a> Summary<'a> {
         }
     }
 
-    /// Whether the run has ended before its time, because a target had no usable cluster.
+    /// Whether the run ended early because a target had no usable cluster.
     #[must_use]
     pub fn has_lost_cluster(&self) -> bool {
         let has_no_cluster =
@@ -183,7 +187,7 @@ impl<'a> Summary<'a> {
         self.state == RunState::Ended && self.status.targets.iter().any(has_no_cluster)
     }
 
-    /// What a state means for the user, if its word does not say that.
+    /// An explanation for users, if the state's name is not enough, with the command to resume.
     #[must_use]
     pub fn state_explanation(&self) -> Option<String> {
         let (explanation, condition) = match self.state {
@@ -205,13 +209,13 @@ impl<'a> Summary<'a> {
         Some(format!("{explanation}{}", resume.unwrap_or_default()))
     }
 
-    /// What has ended the specs that count as interrupted.
+    /// Names the event that interrupted specs, for messages.
     #[must_use]
     pub fn interruption_cause(&self) -> &'static str {
         if self.status.cancelling { "the cancellation" } else { "the stop" }
     }
 
-    /// Whether an entry in the failures of a target was only interrupted, which says nothing about it.
+    /// Whether an entry in a target's failures was merely interrupted, and so is not a real failure.
     #[must_use]
     pub fn is_interrupted(&self, target: usize, failure: &Failure) -> bool {
         self.targets[target].interruption.was_merely_interrupted(&failure.spec, failure.state)
@@ -225,14 +229,14 @@ impl<'a> Summary<'a> {
 }
 
 impl TargetSummary {
-    /// Whether the cause already includes a message.
+    /// Whether the text of the target's `cause` contains `message`.
     #[must_use]
     pub fn is_caused_by(&self, message: &str) -> bool {
         self.cause.as_ref().is_some_and(|cause| cause.to_string().contains(message))
     }
 }
 
-/// The files of a run that has not ended do not have this time.
+/// The time of the run's last activity. `None` for a status built from the files of an unfinished run.
 fn last_activity(status: &RunStatus) -> Option<Timestamp> {
     Some(status.updated).filter(|time| *time != Timestamp::default())
 }

@@ -1,4 +1,4 @@
-//! Results for other tools.
+//! Tests of the exports to Sonobuoy's and TestGrid's formats.
 
 mod common;
 mod memory;

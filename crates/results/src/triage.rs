@@ -1,5 +1,8 @@
-//! `triage.json`: whether the failures of a run repeat, which of them were known, and what else its reports show. With
-//! `run.json`, these are the facts of a [`Conclusion`](crate::Conclusion).
+//! `triage.json`: whether a run's failures reproduce, which were known failures, and other problems in the run's
+//! reports. This file and `run.json` decide whether the job passes; see [`Conclusion`](crate::Conclusion).
+//!
+//! A *target* is one cluster configuration under test. A *round* is one repetition of its specs. The *notes file* is
+//! the user's list of known failures.
 
 use std::collections::BTreeSet;
 
@@ -15,41 +18,42 @@ pub const TRIAGE_JSON: &str = "triage.json";
 /// The version of the file.
 pub const TRIAGE_FORMAT: u32 = 1;
 
-/// The folder of a run with the logs and evidence of specs that failed alone. No target has such a name.
+/// The run's subdirectory for the logs and evidence of specs that also failed in isolation. The name cannot collide
+/// with a target's directory.
 pub const CONFIRM_DIRECTORY: &str = "_confirm";
 
-/// The most sentences under `notCovered`.
+/// Maximum number of entries in `notCovered`.
 pub(crate) const MAX_FAILURE_REASONS: usize = 10_000;
 
-/// What is known about the failures of a run, beside its results.
+/// The analysis of a run's failures.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Triage {
-    /// The failed specs, and how each fared alone.
+    /// The failed specs, with their results when retried in isolation.
     pub alone: Vec<PassFailTally>,
     /// All specs of a repeated run, the highest rate of failure first.
     pub repeated: Vec<PassFailTally>,
-    /// What the user's notes say, if there are any.
+    /// The comparison with the user's known failures, if there is a notes file that lists them.
     pub notes: Option<KnownFailureComparison>,
-    /// What keeps the job from passing, and is not in `run.json`.
+    /// Reasons why the job does not pass that are not in `run.json`.
     #[serde(default)]
     pub problems: Vec<Problem>,
     /// The targets in which a known failure, a stop, or a lost process may hide a failure of `TestMain`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub test_main_unchecked: BTreeSet<String>,
-    /// The skips that count although a cluster could not be asked.
+    /// Skipped specs that could not be tried on one of their target's clusters.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skips_unchecked: Vec<UncheckedSkips>,
 }
 
-/// Specs that count as skipped, and that one cluster of their target has not tried.
+/// Specs that skipped themselves on one of a target's clusters, and could not be tried on another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UncheckedSkips {
-    /// The target's name, without a round.
+    /// The target's name, without its `--repeat` round.
     pub target: String,
     /// The cluster's name.
     pub cluster: String,
-    /// How many specs.
+    /// The number of such specs.
     pub specs: usize,
 }
 
@@ -65,7 +69,7 @@ pub struct PassFailTally {
     pub finding: String,
     /// How often the spec passed.
     pub passed: usize,
-    /// Each time that it failed.
+    /// The rounds in which the spec failed.
     pub failures: Vec<FailedRound>,
 }
 
@@ -80,38 +84,38 @@ pub struct FailedRound {
     pub dir: String,
 }
 
-/// The failures of a run, compared with the user's notes.
+/// A run's failures, compared with the known failures in the user's notes file.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct KnownFailureComparison {
     /// Whether the job passes although the run has failed.
     pub only_known_failures: bool,
-    /// Why the job fails in spite of the notes.
+    /// Why the job fails even with known failures excluded.
     #[serde(deserialize_with = "reasons")]
     pub not_covered: Vec<String>,
-    /// The failures that a note covers.
+    /// The failures that the file lists.
     pub known: Vec<KnownFailureSpec>,
-    /// The notes whose specs have all passed, each with one of its specs.
+    /// The entries whose specs all passed, each with one of its specs.
     pub passing: Vec<KnownFailureSpec>,
-    /// The notes that name no spec of the suite, each with its own text.
+    /// The entries that match no spec in the suite, each with its own text.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unmatched: Vec<KnownFailureSpec>,
 }
 
-/// A spec, and the note about it.
+/// A spec, and its entry in the notes file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct KnownFailureSpec {
     /// The target's name, without a round.
     pub target: String,
     /// The spec's full text.
     pub spec: String,
-    /// The note's line, from 1.
+    /// The entry's line, from 1.
     pub line: usize,
-    /// The comment above the note.
+    /// The comment above the entry.
     pub reason: String,
 }
 
-/// A part of the triage in words, which the terminal, the page, and the summary of a job all show.
+/// A section of the triage, as the terminal, the HTML report, and the CI job summary show it.
 #[derive(Debug)]
 pub struct TriageSection<'a> {
     /// The heading.
@@ -125,17 +129,17 @@ pub struct TriageSection<'a> {
 /// A spec in a [`TriageSection`].
 #[derive(Debug)]
 pub struct TriageRow<'a> {
-    /// What was found.
+    /// The finding, such as a failure rate or a line number.
     pub finding: String,
     /// The spec, with its target if the run has several.
     pub subject: String,
-    /// The reason of a note; may be empty.
+    /// The reason given for a known failure; may be empty.
     pub reason: &'a str,
     /// The failures behind the finding.
     pub failures: &'a [FailedRound],
 }
 
-/// Counts before it reads: an empty sentence takes eight times as much memory as in the file.
+/// Deserializes `notCovered`, checking its length first: an empty string takes eight times as much memory as its JSON.
 fn reasons<'de, D: Deserializer<'de>>(input: D) -> Result<Vec<String>, D::Error> {
     let raw = Box::<RawValue>::deserialize(input)?;
     let entries: Vec<IgnoredAny> = serde_json::from_str(raw.get()).map_err(D::Error::custom)?;

@@ -3,8 +3,9 @@
 use crate::export::sonobuoy::Item;
 
 impl Item {
-    /// An item with others below it: failed if one of them is, unknown if one of them is or there are none. If tests
-    /// have states of their own, it counts them instead.
+    /// Creates a parent of `items`. Its status is `failed` if any leaf failed, `unknown` if any leaf is unknown or
+    /// `items` is empty, and `passed` otherwise. If any leaf has a custom status, the parent lists the count of each
+    /// status instead.
     #[must_use]
     pub fn over(name: impl Into<String>, items: Vec<Self>) -> Self {
         Self::with_children(name, items)

@@ -1,4 +1,5 @@
-//! A tarball like those of `sonobuoy retrieve`.
+//! Exports the results of a target (one cluster configuration under test) as a tarball like those of
+//! `sonobuoy retrieve`. A [`Subject`] holds the target's metadata.
 //!
 //! The layout is that of Sonobuoy v0.57 (`pkg/client/results` and `pkg/discovery` of
 //! vmware-tanzu/sonobuoy).
@@ -62,7 +63,8 @@ pub struct Tarball<'a, W: Write> {
 }
 
 impl<'a, W: Write> Tarball<'a, W> {
-    /// Begins an archive that will have these plugins, and with `has_health` the file [`HEALTH`].
+    /// Starts an archive for these plugins. With `has_health`, the caller adds [`HEALTH`]; otherwise an empty one is
+    /// written.
     ///
     /// # Errors
     /// When the output cannot be written.
@@ -88,7 +90,8 @@ impl<'a, W: Write> Tarball<'a, W> {
     pub fn suite(&mut self, files: Files<'_>) -> Result<(), ExportError> {
         let subject = self.subject;
         let mut items = vec![cases::junit_file_item(files.report, Dialect::new(subject.ginkgo))?];
-        // Specs that did not run count as skipped, so without this the suite could seem to have passed.
+        // Specs that did not run count as skipped. Add a failed item where needed, so that a failed or incomplete run
+        // cannot appear to have passed.
         match subject.verdict {
             Some(Verdict::Passed) => {}
             Some(Verdict::Failed) if items[0].has_failed() => {}
@@ -144,7 +147,7 @@ impl<'a, W: Write> Tarball<'a, W> {
     }
 }
 
-/// `sonobuoy results` needs this file, also of a run without a snapshot.
+/// `sonobuoy results` needs the health file, even for a run without a cluster snapshot.
 fn empty_cluster_health() -> Value {
     let zero_counts = json!({"total_nodes": 0, "healthy_nodes": 0});
     json!({

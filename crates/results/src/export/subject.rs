@@ -1,4 +1,4 @@
-//! The properties of an exported target.
+//! The metadata that the Sonobuoy and TestGrid exports need about a target (one cluster configuration under test).
 
 use std::collections::BTreeMap;
 
@@ -8,22 +8,22 @@ use multibeam_model::outcome::Verdict;
 
 use crate::run_json::{RunJson, TargetJson};
 
-/// What run.json says about a target.
+/// The target that is being exported, as `run.json` describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Subject {
     /// The run's id.
     pub run: String,
     /// The target's name.
     pub target: String,
-    /// Its labels.
+    /// The target's labels.
     pub labels: BTreeMap<String, String>,
-    /// When it started, in seconds since 1970.
+    /// When the target started, in seconds since 1970.
     pub started: i64,
-    /// When it ended; `None` if it has not.
+    /// When the target ended; `None` if it has not.
     pub ended: Option<i64>,
-    /// How it ended.
+    /// The target's verdict.
     pub verdict: Option<Verdict>,
-    /// Whether somebody cancelled the run.
+    /// Whether the run was cancelled.
     pub cancelled: bool,
     /// The version that the suite reports.
     pub suite_version: Option<String>,
@@ -34,17 +34,17 @@ pub struct Subject {
 }
 
 impl Subject {
-    /// The properties of a target; `None` if it was never discovered.
+    /// The metadata of a target; `None` if the target has no suite, or its specs were never listed.
     #[must_use]
     pub fn of(run: &RunJson, target: &TargetJson) -> Option<Self> {
         target.suite.as_ref().map(|_| Self::of_any(run, target))
     }
 
-    /// The properties of a target, even if it has no suite.
+    /// The metadata of a target, even if it has no suite.
     #[must_use]
     pub fn of_any(run: &RunJson, target: &TargetJson) -> Self {
         let suite = target.suite.as_ref();
-        // "2.12.0 or newer, older than 2.18.0" where the suite does not say.
+        // Without an exact version, the text is a range such as "2.12.0 or newer, older than 2.18.0".
         let ginkgo = suite.and_then(|suite| Version::parse(suite.ginkgo.split(' ').next()?));
         Self {
             run: run.run.clone(),

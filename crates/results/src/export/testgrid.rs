@@ -1,5 +1,6 @@
-//! The directory of a build, as TestGrid's updater and Prow's Spyglass expect it: `started.json`,
-//! `finished.json`, `build-log.txt`, and `artifacts/junit_01.xml`.
+//! Exports the results of a target (one cluster configuration under test, described by a [`Subject`]) as a build
+//! directory for TestGrid and Prow's Spyglass: `started.json`, `finished.json`, `build-log.txt`, and
+//! `artifacts/junit_01.xml`.
 //!
 //! The fields are those of TestGrid's `metadata/job.go` (GoogleCloudPlatform/testgrid), which Prow calls the
 //! source of truth. The metadata in `finished.json` can be shown in the column headers of a grid.
@@ -13,7 +14,7 @@ use crate::error::ExportError;
 use crate::export::subject::Subject;
 use crate::layout::{JUNIT, LOG};
 
-/// Where each file of a target goes, below the build's directory.
+/// Pairs of a result file's name and its path in the build directory.
 pub const PLACES: [(&str, &str); 2] = [(LOG, "build-log.txt"), (JUNIT, "artifacts/junit_01.xml")];
 
 /// Metadata keys that have a meaning for TestGrid. Labels must not use them.
@@ -34,7 +35,7 @@ struct FinishedJson {
     metadata: BTreeMap<String, String>,
 }
 
-/// The number of a build. For TestGrid, later builds need higher numbers.
+/// The build number. It is the start time, because TestGrid needs higher numbers for later builds.
 #[must_use]
 pub fn build(subject: &Subject) -> String {
     subject.started.to_string()
@@ -43,7 +44,7 @@ pub fn build(subject: &Subject) -> String {
 /// `started.json`.
 ///
 /// # Errors
-/// Never, in practice: a number is written.
+/// Never in practice, because only a number is serialized.
 pub fn started(subject: &Subject) -> Result<Vec<u8>, ExportError> {
     json(&StartedJson { timestamp: subject.started })
 }

@@ -1,4 +1,4 @@
-//! Specs in numbers.
+//! Counts a run's selected specs by result.
 
 use std::fmt;
 use std::iter::Sum;
@@ -26,7 +26,7 @@ pub struct SpecResultCounts {
     pub skipped: u32,
     /// Marked as pending.
     pub pending: u32,
-    /// Done before a resume, if the coordinator has not said how.
+    /// Finished before the run was resumed, so that the live status lacks their result.
     #[serde(skip_serializing_if = "is_zero")]
     pub done_before: u32,
     /// Without a result so far.
@@ -38,12 +38,14 @@ fn is_zero(number: &u32) -> bool {
 }
 
 impl SpecResultCounts {
-    /// The counts of a target that is watched.
+    /// The counts of a target (one cluster configuration under test), from its live status.
     #[must_use]
     pub fn live(target: &TargetStatus) -> Self {
         Self::from_status(target, &Interruption::live(target))
     }
 
+    /// Splits Ginkgo's `interrupted` state into specs that a stop or cancellation interrupted, lost specs, and failures
+    /// such as timeouts.
     pub(super) fn from_status(target: &TargetStatus, interruption: &Interruption) -> Self {
         let count_in_state =
             |count_in_state| target.states.get(&count_in_state).copied().unwrap_or_default();
@@ -77,7 +79,7 @@ impl SpecResultCounts {
         }
     }
 
-    /// All counts with their words.
+    /// All counts with their labels.
     #[must_use]
     pub fn labeled(self) -> [(&'static str, u32); 8] {
         [
@@ -92,14 +94,14 @@ impl SpecResultCounts {
         ]
     }
 
-    /// The words of the columns that a table with these totals needs.
+    /// The labels of the columns that a table with these totals needs.
     #[must_use]
     pub fn columns(self) -> Vec<&'static str> {
         let with_required_columns = Self { passed: 1, failed: 1, ..self }.labeled().into_iter();
         with_required_columns.filter(|(_, number)| *number > 0).map(|(label, _)| label).collect()
     }
 
-    /// The count in one of those columns.
+    /// The count with this column label.
     #[must_use]
     pub fn get(self, column: &str) -> u32 {
         self.labeled()
@@ -121,7 +123,7 @@ impl SpecResultCounts {
     }
 }
 
-/// Files can have any numbers.
+/// A saturating sum, because counts read from files can be arbitrarily large.
 fn saturating_sum(numbers: impl IntoIterator<Item = u32>) -> u32 {
     numbers.into_iter().fold(0, u32::saturating_add)
 }

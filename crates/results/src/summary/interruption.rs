@@ -1,5 +1,5 @@
-//! Tells the specs that a stop or a cancel has interrupted from those that have failed. Ginkgo's state `interrupted`
-//! also stands for a time limit and for a loss.
+//! Distinguishes specs that a stop or a cancellation interrupted from failed specs. Ginkgo's `interrupted` state is
+//! also used for specs that timed out or were lost.
 
 use std::collections::BTreeSet;
 
@@ -10,15 +10,17 @@ use multibeam_model::status::TargetStatus;
 use crate::compat::{is_forced_stop, names_stop_or_cancel};
 use crate::run_json::{RunJson, TargetJson};
 
-/// What a stop or a cancel has interrupted in a target.
+/// Identifies which specs of a target (one cluster configuration under test) a stop or a cancellation interrupted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Interruption {
-    /// The specs that have another cause, with single spaces. `None` if the target was not cut short.
+    /// Specs interrupted for another reason, with whitespace collapsed. `None` if the target was not stopped or
+    /// cancelled.
     exceptions: Option<BTreeSet<String>>,
 }
 
 impl Interruption {
-    /// For a target in `run.json`. It may have finished before the stop, or be merged from a job that was stopped.
+    /// Reads a target's entry in `run.json`. The run's state is not enough: the target may have finished before the run
+    /// was stopped, or may have been merged from another run that was stopped.
     #[must_use]
     pub fn from_run_json(run: &RunJson, target: &TargetJson) -> Self {
         let is_cut_short = !matches!(target.verdict, Some(Verdict::Passed | Verdict::Failed))
@@ -35,7 +37,7 @@ impl Interruption {
         }
     }
 
-    /// For a target that is watched. Events do not tell a time limit from a stop before the target has ended.
+    /// Reads a target's live status. Until the target ends, events do not distinguish a timeout from a stop.
     pub(super) fn live(target: &TargetStatus) -> Self {
         let is_cut_short = target.verdict.is_none() || target.cause == Some(Cause::Cancelled);
         let lost = target.failures.iter().filter(|failure| failure.lost);
@@ -44,7 +46,7 @@ impl Interruption {
         }
     }
 
-    /// Whether a spec or suite node in this state was only interrupted, which says nothing about it.
+    /// Whether a spec or suite node in this state was merely interrupted, and so is not a failure.
     #[must_use]
     pub fn was_merely_interrupted(&self, name: &str, state: SpecState) -> bool {
         state == SpecState::Interrupted
@@ -54,7 +56,7 @@ impl Interruption {
                 .is_some_and(|exceptions| !exceptions.contains(&squeeze(name)))
     }
 
-    /// Whether the target was cut short at all.
+    /// Whether the target may have been stopped or cancelled.
     #[must_use]
     pub fn may_have_occurred(&self) -> bool {
         self.exceptions.is_some()

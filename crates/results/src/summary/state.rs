@@ -1,4 +1,4 @@
-//! The states of a run. docs/glossary.md has their words.
+//! The lifecycle states of a run, as defined in docs/glossary.md.
 
 use std::fmt;
 
@@ -8,30 +8,30 @@ use serde::{Serialize, Serializer};
 use super::last_activity;
 use crate::run_json::RunJson;
 
-/// Where a run is in its life.
+/// A run's lifecycle state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunState {
-    /// Its process lists specs, checks clusters, or starts workers.
+    /// Listing specs, checking clusters, or starting workers.
     Starting,
-    /// It waits for another run.
+    /// Waiting for another run.
     Queued,
-    /// Its suite runs.
+    /// Running the suite.
     Running,
-    /// Its specs are being interrupted after a cancel.
+    /// Interrupting specs after a cancellation.
     Cancelling,
-    /// Its suite is over, and its process has steps left.
+    /// The suite has finished, and final steps remain.
     Finishing,
-    /// It can be resumed.
+    /// Stopped, and can be resumed.
     Stopped,
-    /// Its process was killed or has crashed. It can be resumed.
+    /// The run's process was killed or crashed. The run can be resumed.
     Died,
-    /// A cancel has ended it.
+    /// Ended by a cancellation.
     Cancelled,
-    /// It has finished.
+    /// Finished by itself.
     Ended,
-    /// It failed or was stopped before its first spec.
+    /// Failed or was stopped before the first spec.
     NotStarted,
-    /// Its files were written before it finished, and nothing shows whether its process is still running.
+    /// The run's files were written before it finished, and nothing shows whether its process is still running.
     Unknown,
 }
 
@@ -48,7 +48,8 @@ impl RunState {
     }
 
     pub(super) fn from_status(status: &RunStatus) -> Self {
-        // A status without that time was made from files, or has had no event yet.
+        // The time of the last activity is missing if the status was read from an unfinished run's files, or if no
+        // event has arrived yet.
         match (status.verdict, last_activity(status)) {
             (Some(_), _) if status.cancelling => Self::Cancelled,
             (Some(_), Some(_)) => Self::Ended,
@@ -61,7 +62,7 @@ impl RunState {
         }
     }
 
-    /// Whether a process works on the run.
+    /// Whether a `multibeam` process is still executing the run.
     #[must_use]
     pub fn is_under_way(self) -> bool {
         use RunState::{Cancelling, Finishing, Queued, Running, Starting};
@@ -74,7 +75,7 @@ impl RunState {
         matches!(self, Self::Stopped | Self::Died)
     }
 
-    /// The word for the state in all outputs.
+    /// The state's name in all outputs.
     #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {

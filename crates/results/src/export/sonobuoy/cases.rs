@@ -1,5 +1,5 @@
-//! `sonobuoy_results.yaml`, which Sonobuoy makes from a JUnit file when a plugin is done. It does not have
-//! the output of the specs, which is in the JUnit file beside it.
+//! Builds the test cases of `sonobuoy_results.yaml` from Ginkgo's JSON report, as Sonobuoy would from the JUnit file.
+//! Spec output is omitted, because the archive's JUnit file has it.
 
 use std::io::{BufReader, Read};
 
@@ -11,13 +11,14 @@ use multibeam_ginkgo::spec::full_text;
 use super::item::Item;
 use crate::error::ExportError;
 
-/// The longest text of a failure, in bytes. The rest is cut off.
+/// Longer failure texts are truncated.
 const MAX_FAILURE_BYTES: usize = 64 << 10;
 
-/// What JUnit files are sorted by.
+/// The order of JUnit cases: full text, then start time.
 type SortKey = (String, GoTime);
 
-/// The tree for a report: file, suite, cases in the order of the JUnit file.
+/// Builds Sonobuoy's result tree: a file item, containing a suite item, containing the cases in JUnit order. `dialect`
+/// is the suite's Ginkgo version.
 pub(super) fn junit_file_item(
     report: &mut dyn Read,
     dialect: Dialect,

@@ -1,41 +1,42 @@
-//! The tree in `sonobuoy_results.yaml`.
+//! The tree of test results in `sonobuoy_results.yaml`.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The states that Sonobuoy itself gives. Plugins may have others.
+/// The statuses that Sonobuoy itself assigns. Plugins may use others.
 const STANDARD_STATUSES: [&str; 6] = ["passed", "failed", "skipped", "timeout", "unknown", ""];
 
 /// A plugin, a node, a file, a suite, or a test (`results.Item` of vmware-tanzu/sonobuoy).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Item {
-    /// Its name.
+    /// The item's name.
     pub name: String,
-    /// How it ended, such as `passed`.
+    /// The result, such as `passed`.
     pub status: String,
-    /// What it is (`type`), and the path of its `file` below that of the plugin.
+    /// The item's `type`, and the path of its `file` within the plugin's directory.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub meta: BTreeMap<String, String>,
-    /// More about it, such as its `failure`.
+    /// Further details, such as the `failure`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub details: BTreeMap<String, Value>,
-    /// What it consists of.
+    /// The child items.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub items: Vec<Self>,
 }
 
 impl Item {
-    /// A test.
+    /// Creates a leaf item for one test.
     #[must_use]
     pub fn new(name: impl Into<String>, status: &str) -> Self {
         Self { name: name.into(), status: status.to_owned(), ..Self::default() }
     }
 
-    /// An item with others below it: failed if one of them is, unknown if one of them is or there are none. If tests
-    /// have states of their own, it counts them instead.
+    /// Creates a parent of `items`. Its status is `failed` if any leaf failed, `unknown` if any leaf is unknown or
+    /// `items` is empty, and `passed` otherwise. If any leaf has a custom status, the parent lists the count of each
+    /// status instead.
     #[must_use]
     #[doc(hidden)]
     pub fn with_children(name: impl Into<String>, items: Vec<Self>) -> Self {
@@ -60,7 +61,7 @@ impl Item {
         self
     }
 
-    /// The items that have none below them.
+    /// The descendants without children, or the item itself if it has none.
     #[must_use]
     pub fn leaves(&self) -> Vec<&Self> {
         if self.items.is_empty() {
@@ -70,7 +71,7 @@ impl Item {
         }
     }
 
-    /// How many of the item's leaves have each state.
+    /// The number of leaves with each status.
     #[must_use]
     pub fn counts(&self) -> BTreeMap<String, usize> {
         let mut counts = BTreeMap::new();
@@ -78,7 +79,7 @@ impl Item {
         counts
     }
 
-    /// Whether the item's own state is a failure.
+    /// Whether the item's own status is a failure.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         matches!(self.status.as_str(), "failed" | "timeout")
