@@ -100,11 +100,11 @@ struct CommandLine {
     log: Option<String>,
 }
 
-/// A command line without the flags that are newer than this type. Parsing it refuses those, and
-/// [`run_from`](crate::run_from) takes them.
+/// A parsed command line, without the flags that were added after this type was released. Parsing into this type
+/// rejects those flags; [`run_from`](crate::run_from) accepts them.
 #[derive(Debug)]
 pub struct Cli {
-    /// What to do.
+    /// The subcommand.
     pub command: Command,
 
     /// When to use colours.
@@ -227,7 +227,8 @@ pub enum Command {
     Man(ManArgs),
 }
 
-/// The command that stands in for another program, if the name of this one or the first argument chooses it.
+/// Detects use as a drop-in replacement for `sonobuoy`, `hydrophone`, or `ginkgo`. Returns that command if the binary's
+/// name or its first argument selects one.
 #[must_use]
 pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
     let command = front_end::candidates(args).find_map(|(name, args)| match name {
@@ -239,21 +240,22 @@ pub fn front_end(args: &[std::ffi::OsString]) -> Option<Cli> {
     Some(Cli { command, color: ColorChoice::Auto, log: std::env::var("MULTIBEAM_LOG").ok() })
 }
 
-/// A whole command line. Commands that are newer than [`Command`] have a variant here.
+/// A parsed command line, with every command and flag. Commands added after [`Command`] was released have a variant
+/// here, because extending that enum would be a breaking change.
 #[doc(hidden)]
 #[derive(Debug)]
 #[non_exhaustive]
 pub enum ParsedCommandLine {
-    /// One of [`Command`], with its newer flags.
+    /// A [`Command`], with the flags that its argument struct cannot hold.
     Command(Box<Cli>, added::AddedFlags),
     /// `multibeam deploy`, with the values of `--color` and `--log`.
     Deploy(deploy::DeployArgs, ColorChoice, Option<String>),
 }
 
-/// Reads a whole command line, also the commands and flags that [`Cli`] has no place for.
+/// Parses a command line, including the commands and flags that [`Cli`] cannot represent.
 ///
 /// # Errors
-/// When it is wrong, or asks for help.
+/// When the command line is invalid or asks for help.
 #[doc(hidden)]
 pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, clap::Error> {
     if let Some(cli) = front_end(&args) {
@@ -271,10 +273,10 @@ pub fn parse_line(args: Vec<std::ffi::OsString>) -> Result<ParsedCommandLine, cl
     Ok(ParsedCommandLine::Deploy(deploy::DeployArgs::from_arg_matches(flags)?, color, log))
 }
 
-/// Like [`parse_line`], but only for those of [`Command`].
+/// Like [`parse_line`], but accepts only the subcommands in [`Command`].
 ///
 /// # Errors
-/// When it is wrong, asks for help, or has a newer command.
+/// When the command line is invalid, asks for help, or has another subcommand.
 #[doc(hidden)]
 pub fn parse(args: Vec<std::ffi::OsString>) -> Result<(Cli, added::AddedFlags), clap::Error> {
     let ParsedCommandLine::Command(cli, added) = parse_line(args)? else {

@@ -1,5 +1,5 @@
-//! The commands, one file each. A command reads its arguments, calls the other modules, and prints the
-//! result. No command uses another.
+//! Dispatches a parsed command line to its command. Each command has one file, in which it reads its arguments, calls
+//! other modules, and prints the result. No command uses another.
 
 mod aggregator;
 mod attach;
@@ -66,7 +66,8 @@ pub(crate) fn dispatch_command_line(line: ParsedCommandLine) -> Result<Exit, Cli
     }
 }
 
-/// Runs one of [`Command`].
+/// Runs a [`Command`], after scrubbing secrets from the results that the command will read. `added_flags` holds the
+/// flags that [`Cli`] has no fields for.
 pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliError> {
     let Cli { mut command, color, log } = cli;
     set_stderr_color(color);
@@ -82,7 +83,7 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
         Command::Aggregator(args) if args.command.is_none() => ("info", "multibeam-aggregator"),
         Command::Aggregator(_) => ("error", "multibeam-aggregator"),
         Command::Worker(_) => ("info", "multibeam-worker"),
-        // The view shows what happens in a run. The log is for debugging.
+        // The live view shows a run's progress. The log is only for debugging.
         _ => ("error", "multibeam"),
     };
     let log = LogSettings { filter: log, level, service };
@@ -127,7 +128,7 @@ pub(crate) fn dispatch(cli: Cli, added_flags: AddedFlags) -> Result<Exit, CliErr
     }
 }
 
-/// The results directory of a command that is to show or use the newest run there.
+/// The local results directory, if the command defaults to the newest run in it.
 fn results_dir_of_newest_run(command: &Command) -> Option<&Path> {
     fn local_paths(location: &RunLocation) -> Option<&Path> {
         location.endpoint.is_none().then(|| location.results())
@@ -145,7 +146,8 @@ fn results_dir_of_newest_run(command: &Command) -> Option<&Path> {
     }
 }
 
-/// The places where a command opens runs. `run` is left out: the runner cleans its results directory.
+/// The paths from which a command reads runs. `multibeam run` is omitted, because the runner scrubs secrets from its
+/// own results directory.
 fn input_paths(command: &Command) -> Vec<&Path> {
     fn local_paths(location: &RunLocation) -> Vec<&Path> {
         location.endpoint.is_none().then(|| location.results()).into_iter().collect()

@@ -1,4 +1,4 @@
-//! The entry points of earlier releases.
+//! Functions that run an already parsed command line, kept for code written against earlier releases.
 
 use crate::args::Cli;
 use crate::args::added::AddedFlags;
@@ -12,7 +12,7 @@ pub fn run(cli: Cli) -> Exit {
     run_with_added(cli, AddedFlags::default())
 }
 
-/// Runs a command with all flags that [`parse`](crate::args::parse) has read.
+/// Like [`run`], but also takes the newer flags (`added`), as [`parse`](crate::args::parse) returns them.
 #[must_use]
 pub fn run_with_added(cli: Cli, added: AddedFlags) -> Exit {
     dispatch(cli, added).unwrap_or_else(|error| error.print_now().exit())

@@ -1,4 +1,4 @@
-//! Commands that get no run file: their results directory, and a hint at the usual run file.
+//! Defaults for commands without a run file: finds the results directory, and suggests `run.yaml`.
 
 use std::path::{Path, PathBuf};
 
@@ -11,10 +11,10 @@ use crate::args::{Command, ConformanceArgs, ConformanceCommand, HistoryCommand, 
 use crate::error::CliError;
 use crate::notices::stderr_notices;
 
-/// The usual run file.
 const DEFAULT_RUN_FILE: &str = "run.yaml";
 
-/// Adds a hint to the error of a command that `selects_nothing`: it names neither a run file nor what to run.
+/// Adds a hint about `run.yaml` to `error` if the command was given neither a run file nor flags that select specs or
+/// clusters.
 pub(crate) fn with_run_file_hint(
     error: CliError,
     command: &str,
@@ -23,8 +23,8 @@ pub(crate) fn with_run_file_hint(
     run_file_tip(command).into_iter().filter(|_| selects_nothing).fold(error, CliError::hint)
 }
 
-/// Sets the results directory where the user has not named one, so that all commands that are called in one
-/// directory find the same runs.
+/// Sets the results directory unless the user named one, so that all commands in one working directory find the same
+/// runs.
 ///
 /// # Errors
 /// When a run file that the user names cannot be used.
@@ -74,13 +74,13 @@ pub(crate) fn resolve_results_dir(command: &mut Command) -> Result<(), CliError>
     Ok(())
 }
 
-/// The results directory of a run file. A file with mistakes is reported by the commands that run it.
+/// The results directory of a run file. Errors in the file are ignored here; the commands that run it report them.
 fn configured_results_dir(file: &Path) -> Option<PathBuf> {
     let (run_file, _) = examine(Source::read(file).ok()?, None, PathChecks::NOTHING);
     Some(run_file?.results_at(&Default::default()).to_owned())
 }
 
-/// Whether a file keeps its content for the run after a first read. Standard input and pipes do not.
+/// Whether a file can be read again. Standard input and pipes cannot.
 pub(crate) fn can_be_read_twice(file: &Path) -> bool {
     file != Path::new("-") && file.is_file()
 }
@@ -97,7 +97,7 @@ fn resolve_if_default(results: &mut PathBuf) {
     }
 }
 
-/// The directory `results`. If it does not exist, but a run file does, that decides.
+/// Returns `base/results`, unless that directory is missing and `base/run.yaml` configures another one.
 fn find_results_dir(base: &Path) -> PathBuf {
     let default_dir = base.join(DEFAULT_RESULTS_DIR);
     if default_dir.exists() {

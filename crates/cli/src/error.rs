@@ -1,4 +1,4 @@
-//! How a command ends: with an [`Exit`] status, or with a [`CliError`] that leads to one.
+//! The exit statuses ([`Exit`]) and errors ([`CliError`]) of commands.
 
 use std::error::Error;
 use std::fmt;
@@ -19,7 +19,7 @@ use tonic::{Code, Status};
 
 use crate::terminal::{OutputError, diagnostic_styles, print_stderr, sanitize_lines};
 
-/// The exit status of the program. `multibeam --help` lists them.
+/// An exit status of `multibeam`. `multibeam --help` lists them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exit(pub u8);
 
@@ -30,19 +30,18 @@ impl Exit {
     pub const FAILED: Self = Self(1);
     /// The run is incomplete.
     pub const INCOMPLETE: Self = Self(2);
-    /// The input is wrong; nothing was started.
+    /// The input is invalid; nothing was started.
     pub const INPUT: Self = Self(3);
     /// The environment failed: a disk, a network, or a cluster.
     pub const ENVIRONMENT: Self = Self(4);
 
-    /// The status after an error while a directory is made. If there is a file in its place, the user gave
-    /// the wrong path.
+    /// The status for a failure to create a directory. A file in the way counts as invalid input.
     #[must_use]
     pub fn of_directory(error: &io::Error) -> Self {
         ErrorKind::of_directory(error).into()
     }
 
-    /// The status after an error from a service: either the input is wrong, or the environment failed.
+    /// The status for a gRPC error from a service: invalid input, or an environment error.
     #[must_use]
     pub fn of_answer(code: Code) -> Self {
         ErrorKind::of_answer(code).into()
@@ -74,19 +73,19 @@ impl From<Exit> for ExitCode {
 /// Why a command failed.
 #[derive(Debug)]
 pub enum CliError {
-    /// Something went wrong.
+    /// A single error with a message.
     Failed(Failure),
-    /// Mistakes in a file that the user wrote. The text shows each one with its line.
+    /// Errors in a file that the user wrote, each rendered with its source line.
     Findings(String),
     /// One error, and others after it. The first one decides the exit status.
     Several(Box<Self>, Vec<Self>),
-    /// The reader of the output is gone (`| head`). This is not printed, and the status is success.
+    /// The output pipe was closed, as by `| head`. This is not printed, and the exit status is success.
     Unread,
     /// Already printed by [`CliError::print_now`].
     Printed(Exit),
 }
 
-/// What went wrong.
+/// An error message with its context, hints, and exit status.
 #[derive(Debug)]
 pub struct Failure {
     exit: Exit,
@@ -94,14 +93,14 @@ pub struct Failure {
     context: Option<String>,
     /// The message, with its causes.
     message: String,
-    /// What to do about it, each printed in a line after the error.
+    /// Suggested fixes, each printed on a line after the error.
     hints: Vec<String>,
 }
 
 // === impl CliError ===
 
 impl CliError {
-    /// The input is wrong.
+    /// The input is invalid.
     pub(crate) fn input(message: impl Into<String>) -> Self {
         Self::new(Exit::INPUT, message)
     }
@@ -118,11 +117,11 @@ impl CliError {
     /// An error and its causes.
     pub(crate) fn from_error(exit: Exit, error: &dyn Error) -> Self {
         let message = with_causes(error);
-        // Otherwise an empty line would follow.
+        // Strip a trailing newline, which would print as an empty line.
         Self::new(exit, message.strip_suffix('\n').unwrap_or(&message))
     }
 
-    /// Adds a hint: what to do about it.
+    /// Adds a suggested fix.
     #[must_use]
     pub(crate) fn hint(mut self, hint: impl Into<String>) -> Self {
         if let Self::Failed(failure) = &mut self {
@@ -131,7 +130,7 @@ impl CliError {
         self
     }
 
-    /// Adds where it happened, such as `in results/junit_01.xml`.
+    /// Adds where the error happened, such as `in results/junit_01.xml`.
     #[must_use]
     pub(crate) fn context(mut self, context: impl Into<String>) -> Self {
         if let Self::Failed(failure) = &mut self {
@@ -152,7 +151,7 @@ impl CliError {
         }
     }
 
-    /// The exit status that it leads to.
+    /// The exit status for this error.
     #[must_use]
     pub fn exit(&self) -> Exit {
         match self {
@@ -173,8 +172,8 @@ impl CliError {
     }
 }
 
-/// The text as it is printed, with line breaks. It may contain what a server or a suite has said, or names from an
-/// archive, so control characters are escaped.
+/// Formats the error for printing, with line breaks. Control characters are escaped, because the text may come from a
+/// server, a suite, or an archive.
 impl fmt::Display for CliError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -226,7 +225,7 @@ impl From<&multibeam_runner::Error> for CliError {
     }
 }
 
-/// The runner knows whose fault these errors are.
+/// Converts library errors through the runner's error type, which classifies them as input or environment errors.
 macro_rules! from_library {
     ($($error:ty),*) => {$(
         impl From<$error> for CliError {
@@ -266,7 +265,7 @@ impl<T, E: Error> OrFail<T> for Result<T, E> {
     }
 }
 
-/// The result of some work and of what had to follow it in any case. No error is dropped.
+/// Combines the results of a task and of a step that always follows it, keeping both errors.
 pub(crate) fn combine_results<T>(
     task_result: Result<T, CliError>,
     cleanup_result: Result<(), CliError>,

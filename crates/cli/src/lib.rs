@@ -1,21 +1,21 @@
-//! The `multibeam` program: its arguments, its commands, and what they print. The work is done by libraries, most of
-//! it by `multibeam-runner`.
+//! The `multibeam` binary: its arguments, commands, and output. Libraries do the work, mostly `multibeam-runner`.
 //!
-//! A command has an entry in [`args::Command`], or if it is newer in `args::Parsed`, and a file in
-//! `commands`.
+//! Each command has a file in `commands` and a variant in [`args::Command`]. Commands added after that enum was
+//! released have their variant in `args::ParsedCommandLine`.
 //!
 //! | module | content |
 //! |---|---|
 //! | `commands` | the commands, one file each |
-//! | `running` | showing a run while it goes on, Ctrl-C, and runs in the background |
+//! | `running` | live progress of a run, Ctrl-C, and background runs |
 //! | `default_results`, `product` | the results directory and the product file, if the user names none |
-//! | `notices` | printing what the libraries have to say |
+//! | `notices` | printing notices from the libraries |
 //! | [`view`] | how runs, suites, plans, and durations are shown |
 //! | [`terminal`] | text, colours, standard output and error |
 //! | [`args`] | the syntax of the command line |
 //!
-//! A module uses only modules further down, and no two files import each other. `tests/repository` checks both.
-//! Errors are [`error::CliError`] values; they are printed here, at the end.
+//! A module uses only modules that are lower in this table, and no two files import each other. `tests/repository`
+//! checks both rules.
+//! Commands return errors as [`error::CliError`] values, which [`run_from`] prints.
 
 #![warn(clippy::print_stderr)]
 
@@ -40,10 +40,10 @@ pub use compat::run_with_added;
 use error::{CliError, Exit};
 pub use running::background::leave_terminal;
 
-/// Runs a command line, which begins with the name of the program. If the command fails, this prints the error.
+/// Runs a command line, whose first element is the binary's name. If the command fails, this prints the error.
 ///
 /// # Errors
-/// When the line is wrong, or asks for help. Nothing was printed then.
+/// When the command line is invalid or asks for help. Nothing has been printed in that case.
 pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> Result<Exit, clap::Error> {
     let argv: Vec<OsString> = args.into_iter().map(Into::into).collect();
     let line = args::parse_line(argv.clone())
@@ -51,17 +51,18 @@ pub fn run_from(args: impl IntoIterator<Item = impl Into<OsString>>) -> Result<E
     Ok(commands::dispatch_command_line(line).unwrap_or_else(failed))
 }
 
-/// Prints an error that ends the program, and gives the exit status.
+/// Prints a fatal error, and returns the exit status.
 #[must_use]
 pub fn failed(error: CliError) -> Exit {
     error.print_now().exit()
 }
 
-/// Prints the help, the version, or what is wrong with the command line, and gives the exit status.
+/// Prints the help, the version, or a usage error, and returns the exit status.
 #[doc(hidden)]
 #[must_use]
 pub fn print_parse_error(error: &clap::Error) -> Exit {
-    // Clap chooses the colours for a terminal, but would not wait for the reader of a pipe. That reader may be gone.
+    // On a terminal, clap prints the text, with colours. Elsewhere `terminal` prints it, because clap would not wait
+    // when a non-blocking pipe is full. Write errors are ignored, because the reader may have exited.
     if error.use_stderr() && !io::stderr().is_terminal() {
         terminal::print_stderr(error);
     } else if !error.use_stderr() && !io::stdout().is_terminal() {

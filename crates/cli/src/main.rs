@@ -1,9 +1,9 @@
-//! Entry point: guards first, then the command line.
+//! The entry point. The binary runs either as a guard, which supervises a child process, or as the CLI.
 
 use std::process::ExitCode;
 
 fn main() -> ExitCode {
-    // A guard must start before any thread exists, and its arguments are not for people.
+    // A guard must start before any thread exists, and has internal arguments that clap does not know.
     if let Some(exit_code) = multibeam_runner::run_as_guard() {
         return exit_code;
     }

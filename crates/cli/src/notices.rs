@@ -1,4 +1,4 @@
-//! Prints what the libraries have to say.
+//! Prints the progress messages, notes, and warnings that the libraries emit.
 
 use std::io::{self, IsTerminal as _};
 
@@ -12,7 +12,7 @@ use crate::terminal::{
 };
 use crate::view::doctor::write_findings_text;
 
-/// Prints notices on standard error.
+/// Returns a sink that prints each notice on standard error.
 pub(crate) fn stderr_notices() -> Notices {
     let progress = ProgressMeter::default();
     Notices::new(move |notice| match notice {

@@ -1,4 +1,4 @@
-//! Showing a run while it goes on and at its end, and leaving it to a process in the background.
+//! Shows a run's progress and final summary, handles Ctrl-C, and moves runs to the background.
 
 pub(crate) mod background;
 mod cancels;

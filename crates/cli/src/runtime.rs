@@ -7,26 +7,27 @@ use multibeam_rt::telemetry::{Collector, LogFormat, Telemetry};
 use crate::error::{CliError, Exit};
 use crate::terminal::{print_message, warn};
 
-/// Not logged by default: the Kubernetes client logs every failed call as an error, and the registry client every
-/// refused certificate, but both are reported elsewhere.
+/// Log targets that are off by default. The Kubernetes client logs every failed call as an error, and the TLS verifier
+/// logs every rejected certificate. Multibeam reports both failures itself.
 const MUTED_LOG_TARGETS: &str = "kube_client=off,rustls_platform_verifier=off";
 
-/// How long threads may take to end. A blocked thread (for example by an exec plugin that hangs) must not
-/// keep the program alive.
+/// How long to wait for threads at exit. A blocked thread (for example in a hanging exec plugin) must not keep the
+/// process alive.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The log of a command.
+/// The logging and tracing settings of a command.
 #[derive(Debug)]
 pub(crate) struct LogSettings {
     /// The filter that the user gave.
     pub(crate) filter: Option<String>,
     /// The level without a filter.
     pub(crate) level: &'static str,
-    /// The name of the program in traces.
+    /// The service name in traces.
     pub(crate) service: &'static str,
 }
 
-/// Runs an async command. An error is printed before the last traces are sent, because that may take long.
+/// Runs an async command. If the command fails, its error is printed before traces are flushed, because flushing may be
+/// slow.
 ///
 /// # Errors
 /// When the command fails, or the runtime or log cannot be set up.

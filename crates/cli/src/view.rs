@@ -1,5 +1,5 @@
-//! What the user sees. Runs have a live view for terminals, lines for logs, and JSON for scripts. Suites,
-//! plans, and durations have a folder each.
+//! Renders the output of commands. Runs have a live view for terminals, plain lines for logs, and JSON for scripts.
+//! Suites, plans, and durations have a module each.
 //!
 //! A view of a run gets the run's status and the event that has changed it. `multibeam-view` computes the text; the
 //! views here only print it.

@@ -1,5 +1,5 @@
-//! The flags that are newer than the public structs of their commands, which cannot get new fields. A new
-//! option of `run` is a field of [`AddedFlags`], and a line in [`AddedFlags::apply`].
+//! Flags added after the public argument structs were released, since a new field there would be a breaking change. A
+//! new option of `run` needs a field in [`AddedFlags`] and a line in [`AddedFlags::apply`].
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -62,7 +62,7 @@ pub struct AddedFlags {
 const FLAKES_HEADING: &str = "Flakes and known failures";
 
 impl AddedFlags {
-    /// Gives a run these options.
+    /// Applies these options to a run.
     pub(crate) fn apply(self, run: Run) -> Run {
         run.confirm_failures(self.confirm_failures)
             .confirm_specs(self.confirm_specs)
@@ -72,12 +72,12 @@ impl AddedFlags {
             .skip_idle_waits(self.skip_idle_waits)
     }
 
-    /// All these flags.
+    /// The definitions of all added flags of `run`.
     pub(super) fn run_flags() -> Vec<Arg> {
         Self::augment_args(Command::new("")).get_arguments().cloned().collect()
     }
 
-    /// One of them, for another command than `run`.
+    /// The definition of one added flag of `run`, for reuse in another command.
     pub(super) fn run_flag(id: &str) -> impl Iterator<Item = Arg> {
         Self::run_flags()
             .into_iter()
@@ -85,7 +85,7 @@ impl AddedFlags {
             .map(|flag| flag.help_heading(None))
     }
 
-    /// The newer flags of a command that `run` does not have.
+    /// The added flags that are specific to `command`.
     pub(super) fn flags_specific_to(command: &str) -> Vec<Arg> {
         let switch = |name: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue);
         match command {
@@ -112,7 +112,7 @@ impl AddedFlags {
         }
     }
 
-    /// Reads them from a whole command line.
+    /// Extracts the added flags from a parsed command line.
     pub(super) fn read(matches: &ArgMatches) -> Result<Self, clap::Error> {
         Ok(match matches.subcommand() {
             Some(("run", flags)) => clap::FromArgMatches::from_arg_matches(flags)?,

@@ -1,4 +1,5 @@
-//! `multibeam aggregator`: serving a ledger, and commands for groups and directories.
+//! Arguments of `multibeam aggregator`. Aggregators store the ledger, the record of all runs, and replicate it in a
+//! Raft group. The command starts an aggregator, or manages a group or a data directory.
 
 use std::path::PathBuf;
 use std::str::FromStr;
@@ -68,12 +69,12 @@ pub struct AggregatorServeArgs {
     pub tls: TlsArgs,
 }
 
-/// A member of a group.
+/// A member of an aggregator group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberArg {
-    /// Its number.
+    /// The member's number.
     pub node: u64,
-    /// The URL where the others reach it.
+    /// The URL at which the other members reach this one.
     pub address: String,
 }
 

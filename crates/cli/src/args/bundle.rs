@@ -1,4 +1,4 @@
-//! `multibeam bundle`.
+//! Arguments of `multibeam bundle`, which creates Certified Kubernetes submissions.
 
 use std::path::PathBuf;
 

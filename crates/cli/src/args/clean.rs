@@ -1,4 +1,4 @@
-//! `multibeam clean`
+//! Arguments of `multibeam clean`, which deletes resources left behind by runs.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Clusters by flags, for commands that need no run file.
+//! Flags that select clusters, for commands that need no run file.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `multibeam compare` and `multibeam export`.
+//! Arguments of `multibeam compare` and `multibeam export`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `multibeam verify` and `multibeam conformance`.
+//! Arguments of `multibeam verify` and `multibeam conformance`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,5 @@
-//! `multibeam coordinator`.
+//! Arguments of `multibeam coordinator`, the service that decides which spec runs where. It records its decisions in
+//! the ledger, a log that the aggregator services store.
 
 use std::path::PathBuf;
 

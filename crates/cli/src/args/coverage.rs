@@ -1,4 +1,4 @@
-//! `multibeam coverage`.
+//! Arguments of `multibeam coverage`, which measures Kubernetes API coverage from audit logs.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
@@ -129,7 +129,7 @@ pub struct WebhookArgs {
     pub key: Option<PathBuf>,
 }
 
-/// A port alone is one of the loopback address.
+/// Parses a listen address. A bare port means that port on the loopback address.
 fn parse_listen_address(text: &str) -> Result<SocketAddr, &'static str> {
     let port = text.trim_start_matches("localhost").trim_start_matches(':').parse::<u16>();
     let parsed = port.map(|port| (Ipv4Addr::LOCALHOST, port).into()).or_else(|_| text.parse());
@@ -287,7 +287,7 @@ pub enum GateFormat {
 
 /// `multibeam coverage html`
 #[derive(Args, Debug)]
-// Other commands take their file after `-o`, so it may stand there here too.
+// Other commands take their output file after `-o`, so this one accepts and ignores that flag.
 #[command(arg(Arg::new("o").short('o').long("output").action(ArgAction::SetTrue).hide(true)))]
 pub struct HtmlArgs {
     /// File to write.

@@ -1,4 +1,5 @@
-//! `multibeam deploy`. It is newer than [`Command`](super::Command), which cannot get new variants.
+//! Arguments of `multibeam deploy`. It is not in [`Command`](super::Command), because a new variant would be a breaking
+//! change.
 
 use std::path::PathBuf;
 

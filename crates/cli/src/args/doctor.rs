@@ -1,4 +1,4 @@
-//! `multibeam doctor`
+//! Arguments of `multibeam doctor`, which checks whether clusters are ready for a run.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `multibeam init`, `multibeam install`, and `multibeam check`.
+//! Arguments of `multibeam init`, `multibeam install`, and `multibeam check`.
 
 use std::path::PathBuf;
 

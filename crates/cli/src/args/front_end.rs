@@ -1,5 +1,5 @@
-//! Commands that stand in for other programs. They are also chosen by the name of this program, and read their
-//! arguments themselves.
+//! Arguments of the drop-in replacements for `sonobuoy`, `hydrophone`, and `ginkgo`. These commands parse their own
+//! arguments, and can also be selected by the binary's file name.
 
 use std::ffi::OsString;
 
@@ -14,8 +14,8 @@ pub struct RawArgs {
     pub args: Vec<OsString>,
 }
 
-/// The names that may choose such a command, each with the arguments that it would get: that of the program, and
-/// its first argument.
+/// The two names that can select a drop-in command: the binary's file name and its first argument. Each is paired with
+/// the arguments that follow it.
 pub(super) fn candidates(args: &[OsString]) -> impl Iterator<Item = (&str, RawArgs)> {
     let program = args.first().and_then(|path| std::path::Path::new(path).file_name());
     let names = [program, args.get(1).map(OsString::as_os_str)].into_iter().zip(1..);

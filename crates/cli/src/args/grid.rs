@@ -1,4 +1,4 @@
-//! `multibeam grid`.
+//! Arguments of `multibeam grid`, which shows the test history.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! The layout of `multibeam --help` and `multibeam run --help`: by what people want to do.
+//! The layout of `multibeam --help` and `multibeam run --help`, grouped by task.
 
 use std::fmt::Write as _;
 
@@ -63,7 +63,8 @@ const COMMAND_GROUPS: &[(&str, &[(&str, &str)])] = &[
     ),
 ];
 
-/// The usual flags of `run`, with texts short enough for the first screen. `multibeam help run` has the full ones.
+/// The most common flags of `run`, with descriptions short enough for the first screen. `multibeam help run` has the
+/// full descriptions.
 const COMMON_RUN_FLAGS: &[(&str, &str)] = &[
     ("kubeconfig", "The kubeconfig of a cluster. Can be repeated"),
     ("context", "A context in the kubeconfig. Can be repeated"),
@@ -125,7 +126,7 @@ pub(super) fn top_level_template() -> StyledStr {
     (text + "{after-help}").into()
 }
 
-/// A `--help` that prints the compact layout of `-h`. In the spacious one, `run` would fill ten screens.
+/// A `--help` that prints the compact layout of `-h`. In clap's long layout, `run` would fill ten screens.
 pub(super) fn compact_help_flag() -> Arg {
     let flag = Arg::new("help").short('h').long("help").action(ArgAction::HelpShort);
     flag.help("Print help. See `multibeam help run` for details")
@@ -138,7 +139,7 @@ pub(super) fn place_run_flag(flag: Arg) -> Arg {
     if let Some(order) = COMMON_RUN_FLAGS.iter().position(|(id, _)| flag.get_id() == id) {
         let long_help = flag.get_long_help().or(flag.get_help()).cloned().unwrap_or_default();
         let flag = flag.help(COMMON_RUN_FLAGS[order].1).long_help(long_help);
-        // The flags of all commands, such as --color, have higher numbers.
+        // Global flags, such as --color, have a higher display order.
         return flag.help_heading(None).display_order(order);
     }
     let position = OTHER_RUN_FLAGS.iter().find_map(|(heading, flags)| {

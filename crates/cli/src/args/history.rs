@@ -1,4 +1,4 @@
-//! `multibeam history`.
+//! Arguments of `multibeam history`, which manages the recorded durations of specs.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `multibeam images`.
+//! Arguments of `multibeam images`, which lists or mirrors a suite's container images.
 
 use std::path::PathBuf;
 

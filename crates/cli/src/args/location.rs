@@ -1,4 +1,4 @@
-//! Where runs are, and how to reach a coordinator.
+//! Flags that locate runs: a results directory, or a coordinator's endpoint and TLS settings.
 
 use std::path::{Path, PathBuf};
 

@@ -1,4 +1,4 @@
-//! `multibeam merge`, and the flags of a run that is one shard.
+//! Arguments of `multibeam merge`, and the flags that select a shard.
 
 use std::path::PathBuf;
 

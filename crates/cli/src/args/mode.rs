@@ -1,4 +1,4 @@
-//! The modes, with the names that `sonobuoy run --mode` uses.
+//! The values of `--mode`, named as in `sonobuoy run --mode`.
 
 use clap::ValueEnum;
 use multibeam_runfile::Mode;

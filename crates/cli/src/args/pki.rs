@@ -1,4 +1,4 @@
-//! `multibeam pki`.
+//! Arguments of `multibeam pki`, which generates certificates.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Plugins in Sonobuoy's format.
+//! Flags for running plugins in Sonobuoy's format.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Worker pods in the clusters under test.
+//! Flags for running workers as pods in the clusters under test.
 
 use clap::Args;
 

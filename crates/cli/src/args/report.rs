@@ -1,4 +1,4 @@
-//! `multibeam report`.
+//! Arguments of `multibeam report`, which generates the HTML report.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Commands for a run file: `multibeam list`, `multibeam plan`, and `multibeam run`.
+//! Arguments of `multibeam list`, `multibeam plan`, and `multibeam run`.
 
 use std::convert::identity;
 use std::path::PathBuf;
@@ -88,7 +88,7 @@ pub struct ListArgs {
        multibeam run --resume [RUN] [OPTIONS]
        multibeam run --rerun-failed <RUN> [OPTIONS]",
     args = AddedFlags::run_flags(),
-    // The help has its headings in the order of their first flags, and those of services come last.
+    // The help orders headings by their first flag. `mut_arg` moves the flags for services to the end.
     mut_arg("endpoint", identity), mut_arg("ca", identity), mut_arg("cert", identity), mut_arg("key", identity), mut_arg("plaintext", identity),
     mut_arg("results", |results| results.help(
         "Directory for the results. Default: `results.dir` in the run file"

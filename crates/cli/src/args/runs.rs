@@ -1,4 +1,4 @@
-//! Commands for existing runs: `multibeam status`, `logs`, `results`, `attach`, `cancel`, and `runs`.
+//! Arguments of the commands for existing runs: `status`, `logs`, `results`, `attach`, `stop`, `cancel`, and `runs`.
 
 use std::path::PathBuf;
 

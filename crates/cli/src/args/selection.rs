@@ -10,7 +10,8 @@ use multibeam_runner::{ReportDir, Run, Selection};
 
 use super::clusters::ClusterArgs;
 
-/// How many of the first flags in [`SELECTION_FLAGS`] name clusters. `run --target` takes these beside a file.
+/// The number of entries at the start of [`SELECTION_FLAGS`] that name clusters. `run --target` accepts these flags
+/// together with a run file.
 pub(super) const CLUSTER_FLAG_COUNT: usize = 2;
 
 /// The flags that replace a run file.
@@ -116,7 +117,7 @@ pub struct ReportDirArgs {
 }
 
 impl ReportDirArgs {
-    /// The place, if one is wanted.
+    /// The report directory and file prefix, if `--report-dir` was given.
     #[must_use]
     pub fn wanted(&self) -> Option<ReportDir> {
         let prefix = self.report_prefix.clone().unwrap_or_default();
@@ -133,12 +134,12 @@ pub(super) fn parse_time_limit(text: &str) -> Result<Duration, &'static str> {
     duration(text).ok_or("expected a duration such as 90m or 1h30m")
 }
 
-/// A value of `--processes` that is refused, with the largest number allowed.
+/// An invalid value of `--processes`. Holds the allowed maximum.
 #[derive(Debug, thiserror::Error)]
 #[error("expected a number from 1 to {0}, or auto")]
 pub(super) struct BadProcessCount(u32);
 
-/// Reads a number of processes up to `MAX`, or `auto`.
+/// Parses a number of processes up to `MAX`, or `auto`.
 pub(super) fn parse_processes<const MAX: u32>(text: &str) -> Result<u32, BadProcessCount> {
     match text.parse() {
         Ok(number) if (1..=MAX).contains(&number) => Ok(number),
@@ -172,7 +173,7 @@ impl From<&SelectionArgs> for Selection {
 }
 
 impl SelectionArgs {
-    /// The run of a run file, or without one that of these flags.
+    /// Builds the run from `file` if there is one, and otherwise from these flags.
     pub(crate) fn build_run(&self, file: Option<&PathBuf>) -> Run {
         file.map_or_else(|| Run::from_selection(self.into()), Run::from_file)
     }
@@ -191,8 +192,8 @@ impl SelectionArgs {
     }
 }
 
-/// Leaves out each `--focus`, `--skip`, and `--label-filter` with an empty value. Scripts pass `--skip="$SKIP"`, and as for Ginkgo
-/// that is no filter. It is done before parsing, so that such a flag does not conflict with others either.
+/// Removes each `--focus`, `--skip`, and `--label-filter` with an empty value. Scripts pass `--skip="$SKIP"`, and
+/// Ginkgo treats an empty value as no filter. This runs before parsing, so that such a flag conflicts with no other.
 #[must_use]
 pub fn without_empty_filters(args: Vec<OsString>) -> Vec<OsString> {
     let mut kept = Vec::new();

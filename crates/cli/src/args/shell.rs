@@ -1,4 +1,4 @@
-//! `multibeam completions` and `multibeam man`.
+//! Arguments of `multibeam completions` and `multibeam man`.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! Flags for the snapshots of `run` and `doctor`.
+//! Flags for the cluster snapshots (objects, logs, and node journals) that `run` and `doctor` can save.
 
 use clap::Args;
 use multibeam_runner::snapshot::Journals;

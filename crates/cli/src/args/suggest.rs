@@ -44,7 +44,7 @@ pub(crate) fn add_suggestions(mut error: clap::Error, argv: &[OsString]) -> clap
     error
 }
 
-/// Suggests the usual run file, if this directory has it.
+/// Suggests `-f run.yaml`, if the current directory has that file.
 pub(crate) fn run_file_tip(command: &str) -> Option<String> {
     Path::new("run.yaml")
         .is_file()

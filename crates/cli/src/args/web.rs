@@ -1,4 +1,4 @@
-//! `multibeam web`.
+//! Arguments of `multibeam web`, which serves the web UI.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -7,7 +7,7 @@ use clap::Args;
 
 use super::location::RunLocation;
 
-/// A port that the system picks, which only this host can reach.
+/// The loopback address, with a port that the system picks.
 pub(super) const LOOPBACK_ANY_PORT: &str = "127.0.0.1:0";
 
 /// `multibeam web`

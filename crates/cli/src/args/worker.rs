@@ -1,4 +1,5 @@
-//! `multibeam worker`.
+//! Arguments of `multibeam worker`, the service that runs suite processes against one cluster. A worker gets specs from
+//! a coordinator, and sends their results to an aggregator.
 
 use std::path::PathBuf;
 

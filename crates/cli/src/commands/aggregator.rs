@@ -1,4 +1,5 @@
-//! `multibeam aggregator`: serves, manages a group, or works on a directory.
+//! `multibeam aggregator`: serves the ledger (the replicated record of all runs), manages its Raft group, or maintains
+//! a data directory.
 
 mod directory;
 mod members;
@@ -9,7 +10,7 @@ use crate::args::{AggregatorArgs, AggregatorCommand, AggregatorServeArgs};
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 
-/// Runs the subcommand; without one, serves.
+/// Runs the subcommand, or starts the aggregator if there is none.
 pub(super) async fn run(args: AggregatorArgs) -> Result<Exit, CliError> {
     match args.command {
         None => serve(args.serve).await,

@@ -1,4 +1,4 @@
-//! `multibeam attach`
+//! `multibeam attach`: follows an existing run in the live view.
 
 use std::borrow::Cow;
 
@@ -18,7 +18,8 @@ use crate::running::last_line::LastJsonLine;
 use crate::running::watch::{print_status, watch_until_end};
 use crate::view::DisplayOptions;
 
-/// Follows a run to its conclusion. Ctrl-C leaves the view, and the run goes on.
+/// Follows a run until it ends, and exits according to its conclusion: the test verdict, adjusted for known failures.
+/// Ctrl-C closes the view, and the run continues.
 pub(super) async fn run(args: AttachArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let results_dir = args.location.results();
     let access =

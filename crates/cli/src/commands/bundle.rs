@@ -1,4 +1,4 @@
-//! `multibeam bundle`
+//! `multibeam bundle`: creates Certified Kubernetes submissions from run results.
 
 use std::io::{self, Write as _};
 
@@ -14,7 +14,7 @@ use crate::product::load_product;
 use crate::terminal::{print, print_note, write_json};
 use crate::view::verdict::{exit_for_verdict, report_colors};
 
-/// Makes a submission from each target, and prints where they are.
+/// Creates a submission for each target, and prints their paths.
 pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let settings = Settings {
         runs: args.runs.clone(),
@@ -57,9 +57,10 @@ pub(super) fn run(args: &BundleArgs, color: ColorChoice) -> Result<Exit, CliErro
     Ok(worst_verdict.map_or(Exit::SUCCESS, exit_for_verdict))
 }
 
-/// What was made, as one JSON object.
+/// The output of `--json`.
 #[derive(Serialize)]
 struct BundleJson<'a, T> {
+    /// The verification reports, as `verify --json` prints them.
     #[serde(flatten)]
     checked: T,
     /// Submissions that were written.
@@ -72,7 +73,7 @@ fn submission_paths<'a>(bundled: &[&'a SubmissionOutcome]) -> Vec<&'a str> {
     bundled.iter().map(|bundled| bundled.checked.place.as_str()).collect()
 }
 
-/// A line about one submission.
+/// Writes whether a submission was written or refused.
 fn write_outcome(out: &mut impl io::Write, submission: &SubmissionOutcome) -> io::Result<()> {
     let path = &submission.checked.place;
     match (&submission.directory, submission.checked.verdict) {

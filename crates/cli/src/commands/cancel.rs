@@ -1,4 +1,4 @@
-//! `multibeam cancel`
+//! `multibeam cancel`: cancels a run permanently.
 
 use multibeam_runner::runs::access::RunAccess;
 use multibeam_runner::runs::stop::{CancelOutcome, cancel};

@@ -1,4 +1,4 @@
-//! `multibeam clean`
+//! `multibeam clean`: deletes resources left behind by earlier runs.
 
 use std::io::{self, BufRead as _, IsTerminal as _};
 use std::time::Duration;
@@ -17,7 +17,7 @@ use crate::notices::stderr_notices;
 use crate::terminal::{count, print, print_note, print_stderr, stdout_style};
 use crate::view::clean::{ClusterCleanup, write_cleanups_json, write_leftovers, write_removals};
 
-/// Removes what earlier runs have left in clusters.
+/// Lists the leftover resources in each cluster, and deletes them after confirmation.
 pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let paths_to_check = PathChecks { kubeconfigs: true, ..PathChecks::NOTHING };
     let run_file = args
@@ -65,6 +65,7 @@ pub(super) async fn run(args: CleanArgs, color: ColorChoice) -> Result<Exit, Cli
     })
 }
 
+/// Connects to a cluster, and lists the resources that runs left in it.
 async fn survey_cluster(access: Access, by_name: bool) -> (Option<Cluster>, ClusterCleanup) {
     let name = access.cluster.clone();
     let result = async {
@@ -80,7 +81,7 @@ async fn survey_cluster(access: Access, by_name: bool) -> (Option<Cluster>, Clus
     }
 }
 
-/// Asks the user, if there is one.
+/// Asks the user to confirm the removal. Without a terminal, the answer is no.
 fn confirm_removal(object_count: usize) -> Result<bool, CliError> {
     if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
         print_note(

@@ -1,4 +1,4 @@
-//! `multibeam compare`
+//! `multibeam compare`: compares the results of targets and runs.
 
 use multibeam_compare::gaps::{CoverageGaps, compare_runs};
 use multibeam_compare::{Comparison, show};

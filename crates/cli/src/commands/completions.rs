@@ -1,4 +1,4 @@
-//! `multibeam completions`
+//! `multibeam completions`: generates shell completions.
 
 use std::io::Write as _;
 
@@ -8,7 +8,7 @@ use crate::args::{Cli, CompletionsArgs};
 use crate::error::{CliError, Exit};
 use crate::terminal::print_verbatim;
 
-/// Prints what a shell needs to complete commands and flags.
+/// Prints the completion script for a shell.
 pub(super) fn run(args: &CompletionsArgs) -> Result<Exit, CliError> {
     let mut script = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "multibeam", &mut script);

@@ -1,4 +1,5 @@
-//! `multibeam conformance`
+//! `multibeam conformance`: lists, compares, and counts the conformance tests of Kubernetes releases. A `Catalog` is
+//! the list of tests that one release requires.
 
 use std::io::Write as _;
 
@@ -19,7 +20,7 @@ use crate::notices::stderr_notices;
 use crate::terminal::{count, print, print_note, sanitize_line, warn};
 use crate::view::verdict::report_colors;
 
-/// Shows lists of conformance tests.
+/// Runs the subcommand.
 pub(super) fn run(args: &ConformanceArgs, color: ColorChoice) -> Result<Exit, CliError> {
     match &args.command {
         ConformanceCommand::Releases(args) => print_releases(args),
@@ -51,14 +52,15 @@ fn print_releases(args: &ReleasesArgs) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// If one of the lists is built in: whether the known lists are outdated.
+/// If any of `lists` is built into this binary, checks whether the known lists of required tests are outdated.
 fn check_outdated<'a>(lists: impl IntoIterator<Item = &'a Catalog>) -> Option<OutdatedLists> {
     let mut origins = lists.into_iter().map(|list| &list.origin);
     let has_built_in_list = origins.any(|origin| matches!(origin, Origin::BuiltIn(_)));
     has_built_in_list.then(|| required_test_lists().outdated(today(), None)).flatten()
 }
 
-/// Prints the warning for people. Scripts find it in the JSON.
+/// Warns that the lists of required tests are outdated, if they are. Only for text mode: JSON output has a field for
+/// this warning.
 fn warn_if_outdated(outdated: Option<&OutdatedLists>) {
     if let Some(outdated) = outdated {
         warn(outdated);
@@ -109,7 +111,7 @@ fn print_stats(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let StatsArgs { lists: args, location } = args;
     let catalog = load_single_list(args)?;
     let history = load_history_blocking(&location.into(), location.results(), &stderr_notices())?;
-    // Durations on any target: the list does not belong to one.
+    // Empty labels select the durations of all targets, since the list is not tied to a target.
     let durations = Durations::of(&history, &Labels::new());
     let stats = stats::stats(&catalog, |text| durations.expected_duration(text));
     let outdated = check_outdated([&catalog]);
@@ -124,7 +126,7 @@ fn print_stats(args: &StatsArgs, color: ColorChoice) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// The only list that the user names, or else the newest known one.
+/// Loads the single test list that the arguments name. Defaults to the list of the newest known release.
 fn load_single_list(args: &ListsArgs) -> Result<Catalog, CliError> {
     let mut catalogs = load_lists(args)?;
     match catalogs.len() {

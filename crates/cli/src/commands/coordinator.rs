@@ -1,4 +1,4 @@
-//! `multibeam coordinator`
+//! `multibeam coordinator`: starts a coordinator service, and optionally its web UI.
 
 use multibeam_runner::services::connect;
 use multibeam_runner::{Location, Tls};
@@ -13,12 +13,12 @@ use crate::notices::stderr_notices;
 /// Runs a coordinator until it is asked to stop.
 pub(super) async fn run(args: CoordinatorArgs) -> Result<Exit, CliError> {
     let security = connect::security(&(&args.tls).into())?;
-    // If this fails, no other coordinator has been replaced yet.
+    // Bind the web UI first, so that a failure happens before this coordinator replaces another.
     let web_server = match args.web {
         Some(address) => Some(Server::open(address, &security, args.notes.clone()).await?),
         None => None,
     };
-    // The commands on the pages are for users, who have certificates of their own.
+    // The commands shown in the web UI omit certificates, because users have their own.
     let tls = Tls { plaintext: args.tls.plaintext, ..Tls::default() };
     let settings = Settings {
         addresses: Addresses { listen: args.listen, file: args.address_file, admin: args.admin },

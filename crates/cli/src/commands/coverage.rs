@@ -1,4 +1,4 @@
-//! `multibeam coverage`
+//! `multibeam coverage`: reports which Kubernetes API operations the tests use, based on audit logs.
 
 mod add;
 mod gate;
@@ -27,7 +27,7 @@ use crate::error::{CliError, Exit};
 use crate::terminal::{Style, print_text, stdout_style};
 use crate::view::coverage as view;
 
-/// Reads audit logs, and answers what tests use.
+/// Runs the subcommand.
 pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let store_path = args.store.clone().unwrap_or_else(|| args.results.join(STORE));
     let style = stdout_style(color);
@@ -69,7 +69,8 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
             if args.json { versioned_json_list(&runs)? } else { view::runs_table(&runs, style) }
         }
         CoverageCommand::Remove(args) => {
-            // A mistake changes nothing, not even the format of the store.
+            // Validate the name first, so that a typo changes nothing. Opening the store for writing may upgrade its
+            // format.
             store()?.scope(None, Some(&args.run))?;
             let names = Store::create(&store_path)?.remove(&args.run)?;
             format!("removed {}\n", names.join(", "))
@@ -88,6 +89,7 @@ pub(super) fn run(args: &CoverageArgs, color: ColorChoice) -> Result<Exit, CliEr
     Ok(Exit::SUCCESS)
 }
 
+/// The release and run that the flags select. Prints a note if their data is missing or outdated.
 fn resolve_scope(args: &ScopeArgs, store: &Store) -> Result<Scope, StoreError> {
     note_missing_data(store.scope(args.release, args.run.as_deref())?, store)
 }
@@ -154,7 +156,7 @@ fn render_list<T: Serialize>(
     if args.json { versioned_json_list(items) } else { Ok(render_text(items)) }
 }
 
-/// What a user means by the name of a run or a release.
+/// Resolves the name of a run or a release. If both match, the run wins.
 fn scope_by_name(store: &Store, name: &str) -> Result<Scope, StoreError> {
     match Minor::parse(name) {
         Some(release) if !store.runs()?.iter().any(|run| run == name) => {

@@ -1,4 +1,4 @@
-//! `multibeam deploy`
+//! `multibeam deploy`: generates Kubernetes manifests and certificates for the services.
 
 use multibeam_deploy::{DeployOptions, GeneratedSite};
 use multibeam_text::list;
@@ -9,7 +9,7 @@ use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::print_text;
 
-/// Writes the files of a site, and prints the commands that come next.
+/// Writes the manifests and certificates to the output directory, and prints the commands to run next.
 pub(super) async fn run(args: DeployArgs) -> Result<Exit, CliError> {
     let DeployArgs { file, clusters, image, schedule, to } = args;
     let options = DeployOptions { file, clusters: (&clusters).into(), image, schedule, to };

@@ -1,4 +1,4 @@
-//! `multibeam doctor`
+//! `multibeam doctor`: checks whether clusters are ready for a suite.
 
 use multibeam_kubernetes::Diagnosis;
 use multibeam_rt::drain::Signals;
@@ -16,7 +16,7 @@ use crate::notices::stderr_notices;
 use crate::terminal::{print, print_message, print_note, stdout_style, terminal_width};
 use crate::view::doctor::{write_findings_json, write_findings_text};
 
-/// Says whether clusters are ready for a suite.
+/// Runs the checks and prints their findings.
 pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, CliError> {
     let paths_to_check = PathChecks { kubeconfigs: true, ..PathChecks::NOTHING };
     let run_file = args
@@ -63,7 +63,8 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     if !args.probe && !args.json && reports.iter().any(|cluster| cluster.outcome.is_ok()) {
         print_note("networking was not tested: `multibeam doctor --probe` tests it with pods");
     }
-    // The other findings are useful without the images.
+    // Return an error from the pod checks or the snapshot only after printing, because the other findings are still
+    // useful.
     let completed = completed?;
     let diagnoses = || reports.iter().map(|cluster| cluster.outcome.as_ref());
     Ok(if diagnoses().any(|outcome| outcome.is_err()) {
@@ -77,7 +78,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
     })
 }
 
-/// Tests the clusters with pods. Returns false if Ctrl-C has stopped that, and removed the pods.
+/// Tests the clusters with pods. Returns false if Ctrl-C interrupted the checks; the pods are removed then too.
 async fn run_pod_checks(examination: &mut Examination, pod_checks: Pods) -> Result<bool, CliError> {
     let notices = stderr_notices();
     let plan = examination.plan(pod_checks, &notices).await?;

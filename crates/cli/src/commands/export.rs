@@ -1,4 +1,4 @@
-//! `multibeam export`
+//! `multibeam export`: converts results to the formats of Sonobuoy or TestGrid.
 
 use multibeam_results::TargetJson;
 use multibeam_results::export::Subject;
@@ -20,7 +20,7 @@ pub(super) fn run(args: &ExportArgs) -> Result<Exit, CliError> {
         ExportFormat::Testgrid => "testgrid",
     };
     let output_dir = args.to.clone().unwrap_or_else(|| results.directory.join(format_name));
-    // Printed at the end, so that all files are written even if the reader goes away.
+    // Printed at the end, so that all files are written even if standard output is closed.
     let mut written_paths = String::new();
     for target in targets {
         let has_plugins = results.directory.join(&target.dir).join(PLUGINS).is_dir();

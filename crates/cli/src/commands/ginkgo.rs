@@ -1,4 +1,4 @@
-//! `multibeam ginkgo`
+//! `multibeam ginkgo`: a drop-in replacement for the `ginkgo` command.
 
 use multibeam_files::BlockingWriter;
 use multibeam_ginkgo_cli::GinkgoCliContext;
@@ -11,7 +11,7 @@ use crate::args::RawArgs;
 use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 
-/// Runs a command line of `ginkgo`. As there, every error is exit status 1.
+/// Runs a `ginkgo` command line. As in Ginkgo, every error gives exit status 1.
 pub(super) async fn run(args: RawArgs) -> Result<Exit, CliError> {
     let status = run_line(args).await.map_err(|error| CliError::from(error).print_now());
     Ok(Exit(status.unwrap_or(1)))
@@ -23,7 +23,7 @@ async fn run_line(args: RawArgs) -> Result<u8, Error> {
     let args = args.map_err(|arg| Error::input(format!("expected UTF-8, got {arg:?}")))?;
     let signal_error = |error| Error::environment("cannot handle signals").caused_by(error);
     let mut signals = Signals::new().map_err(signal_error)?;
-    // People send it to all of Ginkgo's processes for progress reports. It must not end this one.
+    // Users send SIGUSR1 to all Ginkgo processes to get progress reports. The signal must not kill this process.
     let _progress = signal(SignalKind::user_defined1()).map_err(signal_error)?;
     let (count, interrupts) = watch::channel(0);
     let count_interrupts = async {

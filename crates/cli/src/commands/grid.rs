@@ -1,4 +1,5 @@
-//! `multibeam grid`
+//! `multibeam grid`: shows the test history as a grid of tests and runs. The gate decides from that history whether a
+//! CI job passes. The notes are the user's list of known failures.
 
 use std::io::Write as _;
 
@@ -17,7 +18,8 @@ use crate::terminal::{now, print, print_text, print_verbatim, stdout_style, term
 use crate::view::grid as view;
 use crate::view::job::append_job_summary;
 
-/// Shows the history of tests, and what is new.
+/// Shows the test history and recent changes. With `--gate`, the exit status reports regressions and inconclusive
+/// results.
 pub(super) fn run(args: &GridArgs, is_strict: bool, color: ColorChoice) -> Result<Exit, CliError> {
     let notes = past::notes(args.notes.as_deref())?;
     let results = read_results(args)?;
@@ -79,7 +81,7 @@ pub(super) fn run(args: &GridArgs, is_strict: bool, color: ColorChoice) -> Resul
     })
 }
 
-/// The results in the paths. Without any, those of the coordinator or of the results directory.
+/// Reads the results in the given paths, or else from the coordinator or the results directory.
 fn read_results(args: &GridArgs) -> Result<Results, CliError> {
     let (location, cache) = (&args.location, cache::directory(&stderr_notices()));
     if !args.paths.is_empty() {

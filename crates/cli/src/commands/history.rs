@@ -1,4 +1,4 @@
-//! `multibeam history`
+//! `multibeam history`: manages the recorded durations of specs.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub(super) async fn run(args: HistoryArgs, color: ColorChoice) -> Result<Exit, C
     }
 }
 
-/// Opens the stored durations: those in the results directory, or those of a coordinator.
+/// Opens the duration store of the results directory or of a coordinator.
 async fn open_store(location: &RunLocation) -> Result<HistoryStore, CliError> {
     Ok(HistoryStore::at(&location.into(), location.results(), &stderr_notices()).await?)
 }
@@ -107,7 +107,8 @@ fn import_summary(imported: &DurationImport, history: &History) -> String {
     text
 }
 
-/// How many specs are not in the list of any release. The order of tags does not matter.
+/// Counts the specs that are not a conformance test of any built-in release. Names are compared regardless of the order
+/// of their `[tags]`.
 fn count_unknown_specs(history: &History) -> usize {
     let lists: Vec<Catalog> =
         Catalog::built_in_minors().into_iter().filter_map(Catalog::built_in).collect();

@@ -1,4 +1,4 @@
-//! `multibeam images`
+//! `multibeam images`: lists a suite's container images, or copies them to a mirror.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -60,14 +60,14 @@ async fn list(args: &ImagesListArgs) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// The images of a suite that the user means.
+/// The images that a suite needs, filtered by `--conformance`.
 async fn selected_images(suite: &Path, args: &ImagesOf) -> Result<SuiteImageList, CliError> {
     let mut image_list = list_suite_images(suite).await?;
     image_list.images.retain(|image| !args.conformance || is_of_conformance(image));
     Ok(image_list)
 }
 
-/// Says which images are left out.
+/// Prints which images are skipped.
 fn note_skipped(skipped: &[String]) {
     if !skipped.is_empty() {
         let names: Vec<_> = skipped.iter().map(|image| sanitize_line(image)).collect();
@@ -78,7 +78,7 @@ fn note_skipped(skipped: &[String]) {
     }
 }
 
-/// The suite that the user means.
+/// The suite that `--suite` or `--release` names, if any.
 async fn resolve_suite(
     args: &ImagesOf,
     from: Option<&Path>,
@@ -94,7 +94,9 @@ async fn resolve_suite(
 
 /// Where images are copied to.
 enum CopyDestination {
+    /// The registry, directory, or archive given on the command line.
     Mirror(MirrorTarget),
+    /// The registries that `KUBE_TEST_REPO_LIST` or `KUBE_TEST_REPO` names.
     UserRegistries(Registries),
 }
 
@@ -183,7 +185,7 @@ fn print_plan(planned: &[PlannedCopy], is_json: bool) -> Result<Exit, CliError> 
     Ok(Exit::SUCCESS)
 }
 
-/// Shows how far an image is, and a line for each that has ended.
+/// Shows the progress of the current image, and prints a line for each finished image.
 fn show_progress(meter: &ProgressMeter, event: &MirrorEvent<'_>) {
     match event {
         MirrorEvent::Begun { image } => meter.show(|| sanitize_line(image)),
@@ -205,7 +207,6 @@ fn show_progress(meter: &ProgressMeter, event: &MirrorEvent<'_>) {
     }
 }
 
-/// An image as JSON.
 fn image_json(outcome: &MirrorOutcome) -> Value {
     let (status, sent, error) = match &outcome.result {
         Ok(0) => ("there", 0, None),

@@ -1,4 +1,4 @@
-//! `multibeam init`
+//! `multibeam init`: prints example configuration files.
 
 use multibeam_runfile as runfile;
 

@@ -1,4 +1,4 @@
-//! `multibeam install`
+//! `multibeam install`: copies this binary, for example to a volume that another container mounts.
 
 use std::fs;
 
@@ -8,7 +8,7 @@ use crate::args::InstallArgs;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::print_line;
 
-/// Copies this program into a directory. Images without a shell have no other way to do that.
+/// Copies this binary into a directory. Images without a shell have no other way to do that.
 pub(super) fn run(args: &InstallArgs) -> Result<Exit, CliError> {
     let display_path = |path: &std::path::Path| format!("{}", path.display());
     fs::create_dir_all(&args.dir).map_err(|error| {

@@ -1,4 +1,4 @@
-//! `multibeam list`
+//! `multibeam list`: lists the specs or targets of a run without running them.
 
 use multibeam_model::run::RunSpec;
 use multibeam_runner::blocking::block_on;

@@ -1,4 +1,4 @@
-//! `multibeam logs`
+//! `multibeam logs`: prints the output of a run's specs.
 
 use std::io::{self, IsTerminal as _, Write};
 
@@ -29,11 +29,11 @@ pub(super) async fn run(args: LogsArgs) -> Result<Exit, CliError> {
         return print_log_from_files(args.run.as_deref(), &args);
     }
     let (args, notices) = (&args, &stderr_notices());
-    // Nothing is printed here, because this may be repeated.
+    // This closure prints nothing, because it may be retried.
     let open_source = |access| async move {
         Ok::<_, CliError>(match access {
             RunAccess::Service(client) | RunAccess::Running(_, client) => {
-                // First, so that a spec which ends meanwhile is in the log.
+                // Fetch the running specs first, so that a spec that finishes in between appears in the log.
                 let running = running_lines(&client, args).await;
                 let log = open_log(&client.results, &client.run, args, args.follow).await?;
                 LogSource::Coordinator(Box::new(LogStream { running, ..log }))
@@ -67,6 +67,7 @@ enum LogSource {
     Coordinator(Box<LogStream>),
     /// The files of the run with this id.
     Files(String),
+    /// The ledger (the on-disk record of results) of a run that has no live process.
     Ledger(Box<OfflineLedger>),
 }
 
@@ -96,7 +97,7 @@ fn print_log_from_files(run: Option<&str>, args: &LogsArgs) -> Result<Exit, CliE
     Ok(note_if_empty(args, has_output))
 }
 
-/// The lines of a log as they come, and the names of the run's targets.
+/// A run's log as a stream of lines, with the names of the run's targets.
 struct LogStream {
     lines: Streaming<FollowResponse>,
     targets: Vec<String>,
@@ -106,13 +107,14 @@ struct LogStream {
     is_in_progress: bool,
 }
 
-/// Shows the running specs that `--spec` names. Those who follow all specs get a note on how to see one.
+/// The output so far of the running specs that `--spec` selects. If `--follow` is given without `--spec`, only prints a
+/// hint.
 async fn running_lines(client: &RunClient, args: &LogsArgs) -> Vec<String> {
     if args.failed || args.spec.is_none() && !args.follow {
         return Vec::new();
     }
     let filter = SpecLogFilter { target: args.target.as_deref(), spec: args.spec.as_deref() };
-    // The log itself says what is wrong with the run.
+    // Errors are ignored here, because opening the log reports them.
     let Ok(running) = RunningSpecs::find(client, filter).await else { return Vec::new() };
     if args.spec.is_some() {
         return running.fetch_log_lines(client).await;
@@ -157,7 +159,7 @@ async fn print_log(mut log: LogStream, args: &LogsArgs) -> Result<Exit, CliError
     let mut out = CiEscapingWriter::new(BlockingWriter(io::stdout().lock()));
     let on_terminal = io::stdout().is_terminal();
     let (mut has_output, mut is_selected) = (!log.running.is_empty(), true);
-    // A log that is followed has no end after which they could come.
+    // With `--follow`, the running specs come first, because the log keeps streaming.
     for line in log.running.extract_if(.., |_| args.follow) {
         print_line(&mut out, line, on_terminal)?;
     }
@@ -181,12 +183,12 @@ async fn print_log(mut log: LogStream, args: &LogsArgs) -> Result<Exit, CliError
 }
 
 fn print_line(out: &mut impl Write, line: String, on_terminal: bool) -> Result<(), OutputError> {
-    // A terminal would obey what a spec has printed.
+    // A terminal would interpret escape sequences in a spec's output.
     let line = if on_terminal { sanitize_line(&without_colours(&line)) } else { line };
     writeln!(out, "{line}").map_err(OutputError)
 }
 
-/// Says why nothing was printed.
+/// If nothing was printed, explains why.
 fn note_if_empty(args: &LogsArgs, has_output: bool) -> Exit {
     let verb = if args.failed { "failed" } else { "run" };
     match &args.spec {

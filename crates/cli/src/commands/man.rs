@@ -1,4 +1,4 @@
-//! `multibeam man`
+//! `multibeam man`: generates man pages.
 
 use std::fs;
 use std::io::Write as _;
@@ -21,7 +21,7 @@ pub(super) fn run(args: &ManArgs) -> Result<Exit, CliError> {
         return Ok(Exit::SUCCESS);
     };
     let result = fs::create_dir_all(directory).and_then(|()| {
-        // Only whole pages get their names.
+        // Generate into a temporary directory and rename, so that no partial page is left.
         let temp_dir = tempfile::tempdir_in(directory)?;
         generate_to(Cli::command(), temp_dir.path())?;
         fs::read_dir(temp_dir.path())?.try_for_each(|page| {

@@ -1,4 +1,4 @@
-//! `multibeam merge`
+//! `multibeam merge`: combines the results of shards and other CI jobs.
 
 use multibeam_runner::runs::paste::RunAt;
 use multibeam_runner::runs::read::RunResults;
@@ -13,7 +13,7 @@ use crate::running::last_line::LastJsonLine;
 use crate::terminal::{print_note, print_text};
 use crate::view::DisplayOptions;
 
-/// Makes one run of the results of several jobs, and prints its summary.
+/// Merges the results of several jobs into one run, and prints its summary.
 pub(super) fn run(
     args: MergeArgs,
     added_flags: &AddedFlags,
@@ -27,7 +27,7 @@ pub(super) fn run(
         &stderr_notices(),
     )?;
     if json {
-        // `outcome.summary` differs from the file: it also counts the tests of plugins.
+        // Read `run.json` from disk, because `outcome.summary` also counts the tests of plugins and the file does not.
         let run_json = RunResults::in_directory(outcome.directory.path().to_owned())?.summary;
         let run_json = serde_json::to_string_pretty(&run_json).or_fail(Exit::ENVIRONMENT)?;
         print_text(&end::summary_json(run_json, &outcome.conclusion()?)?)?;

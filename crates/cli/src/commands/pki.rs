@@ -1,4 +1,4 @@
-//! `multibeam pki`
+//! `multibeam pki`: generates certificates for services and users.
 
 use multibeam_rt::identity::{Identity, Role};
 use multibeam_rt::pki;
@@ -7,7 +7,7 @@ use crate::args::{PkiArgs, PkiCommand, RoleArg};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::print_line;
 
-/// Makes certificates.
+/// Creates a CA or issues a certificate, and prints the paths.
 pub(super) fn run(args: &PkiArgs) -> Result<Exit, CliError> {
     match &args.command {
         PkiCommand::Ca { dir } => {

@@ -1,4 +1,7 @@
-//! `multibeam plan`
+//! `multibeam plan`: estimates a run's duration by simulating it.
+//!
+//! A catalog lists the specs of a target's suite, and a scenario is the input of the simulation. Idle waits are pauses
+//! in Kubernetes' serial specs, which `--skip-idle-waits` avoids.
 
 use std::collections::BTreeMap;
 
@@ -97,7 +100,8 @@ pub(super) fn run(
         .iter()
         .filter(|(index, target_catalog)| is_mostly_guessed(target_catalog, &durations[index]));
     let guessed_targets = Vec::from_iter(guessed_targets.map(|(index, _)| TargetId(*index as u32)));
-    // The text has no times for guesses, and only the text mentions idle waits.
+    // Text output has no estimate for a target whose spec durations are mostly guesses. The estimate without idle waits
+    // appears only in text output.
     let prints_estimates = !args.json && guessed_targets.len() < catalogs.len();
     let forecast = if prints_estimates || args.json || args.html.is_some() {
         environment.forecast(&scenario)
@@ -138,7 +142,7 @@ pub(super) fn run(
     Ok(Exit::SUCCESS)
 }
 
-/// The forecast for each of `count` jobs. Catalogs are given by the targets' indices.
+/// The forecast for each of `count` shards. `catalogs` is keyed by target index.
 fn plan_shards(
     count: u32,
     shard_settings: &Settings,

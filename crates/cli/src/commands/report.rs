@@ -1,4 +1,4 @@
-//! `multibeam report`
+//! `multibeam report`: generates HTML reports, or output for GitHub Actions.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -17,7 +17,7 @@ use crate::running::end::failure_details;
 use crate::terminal::{print_line, print_verbatim};
 use crate::view::job::append_job_summary;
 
-/// Writes the pages of runs, and prints where they are.
+/// Generates the HTML report of each run, and prints its path.
 pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
     if args.output.is_some() && args.runs.len() > 1 {
         let message = format!("expected one run with --output, got {}", args.runs.len());
@@ -41,7 +41,7 @@ pub(super) async fn run(args: ReportArgs) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// Writes the summary and the annotations of a job.
+/// Writes the job summary and the annotations for GitHub Actions.
 async fn report_to_github(results: &Path, run: Option<&str>) -> Result<(), CliError> {
     let (run_results, summary) = job_summary(results, run, &stderr_notices()).await?;
     let (run, directory) = (&run_results.summary, &run_results.directory);

@@ -1,4 +1,4 @@
-//! `multibeam results`
+//! `multibeam results`: writes a run's result files.
 
 use multibeam_model::Timestamp;
 use multibeam_model::status::RunStatus;

@@ -1,4 +1,4 @@
-//! `multibeam run`
+//! `multibeam run`: starts or resumes a run.
 
 use multibeam_runner::runs::find::mark_not_started;
 use multibeam_runner::runs::paste::RunAt;
@@ -36,7 +36,8 @@ pub(super) async fn run(
     }
     args.web.map(Server::require_loopback).transpose()?;
     let display = DisplayOptions { json: args.json, plain: args.plain, color };
-    // Nothing would notice a signal while a terminal or a pipe is read.
+    // With signal handlers installed, Ctrl-C would not interrupt a blocking read from a terminal or a pipe. If an input
+    // is such a stream, install the handlers only after reading that input.
     let inputs = [&args.file, &added_flags.notes, &args.shards.durations];
     let can_handle_signals = inputs.into_iter().flatten().all(|path| can_be_read_twice(path));
     let (run, control) = (build_run(&args, added_flags)?, Control::default());
@@ -76,7 +77,7 @@ fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliErro
     };
     let pods = &args.pods;
     let in_cluster = InCluster { namespace: pods.namespace.clone(), image: pods.pod_image.clone() };
-    // Without a file, the clusters are a part of the selection.
+    // Without a run file, `run` already has the clusters from `args.selection`.
     let clusters =
         args.file.as_ref().map(|_| (&args.selection.clusters).into()).unwrap_or_default();
     let run = run.only_target(added_flags.target.take(), clusters);
@@ -103,7 +104,7 @@ fn build_run(args: &RunArgs, mut added_flags: AddedFlags) -> Result<Run, CliErro
     })
 }
 
-/// Leaves a run to a coordinator service, or to a process in the background.
+/// Hands a run over to a coordinator service or a background process.
 async fn hand_over(
     run: DetachedRun,
     args: &RunArgs,
@@ -127,7 +128,8 @@ async fn hand_over(
     }
 }
 
-/// Without this, all specs would run: clap does not ask for a flag that the others rule out.
+/// Rejects `--spec` without `--rerun-failed`, which would run all specs. Clap does not enforce `requires` if the
+/// required flag conflicts with another given flag.
 fn reject_spec_without_rerun(args: &RunArgs) -> Result<(), CliError> {
     if args.spec.is_some() && args.rerun_failed.is_none() {
         Err(CliError::input("--spec needs --rerun-failed, whose specs it selects")
@@ -144,7 +146,7 @@ mod tests {
     use super::*;
     use crate::args::{Cli, Command};
 
-    /// Flags that only concern this command: what it shows, where it finds or leaves the run, and whether it waits.
+    /// Flags that affect only this invocation: its output, the run's location, and whether it waits.
     const INVOCATION_FLAGS: &str =
         "json plain web help detach save resume force results endpoint ca cert key plaintext";
 

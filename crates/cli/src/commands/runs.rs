@@ -1,4 +1,4 @@
-//! `multibeam runs`
+//! `multibeam runs`: lists runs with their states and verdicts.
 
 use std::io::{self, IsTerminal as _, Write};
 
@@ -36,7 +36,7 @@ fn write(out: &mut impl Write, runs: Vec<RunListEntry>, json: bool) -> io::Resul
         let verdict = verdict.unwrap_or_else(|| "-".to_owned());
         table.row([&summary.status.run, &summary.state.to_string(), &verdict, &name]);
     }
-    // Scripts expect one line per run.
+    // Omit the header unless on a terminal: scripts expect one line per run.
     let first_line = usize::from(!io::stdout().is_terminal());
     writeln!(out, "{}", table.lines()[first_line..].join("\n"))
 }

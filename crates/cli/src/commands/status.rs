@@ -1,4 +1,4 @@
-//! `multibeam status`
+//! `multibeam status`: shows the state of a run, once or until it ends.
 
 use std::borrow::Cow;
 
@@ -21,7 +21,7 @@ use crate::running::watch::{print_status, watch_until_end};
 use crate::terminal::{print_message, print_text};
 use crate::view::DisplayOptions;
 
-/// A status, with the format of the events that it is made from.
+/// The output of `--json`. `format` is the version of the event format.
 #[derive(Serialize)]
 struct StatusJson<'a> {
     format: u32,
@@ -29,6 +29,7 @@ struct StatusJson<'a> {
     status: &'a RunStatus,
     state: RunState,
     counts: SpecResultCounts,
+    /// Whether the job passes: the test verdict, adjusted for known failures.
     #[serde(skip_serializing_if = "Option::is_none")]
     conclusion: Option<&'a Conclusion>,
 }
@@ -44,6 +45,7 @@ pub(super) async fn run(args: StatusArgs, color: ColorChoice) -> Result<Exit, Cl
     Ok(Exit::SUCCESS)
 }
 
+/// Follows the run until it ends, and then prints its final state.
 async fn watch(access: RunAccess, display: DisplayOptions) -> Result<Exit, CliError> {
     let mut last_json_line = LastJsonLine::default();
     let Some(status) = watch_until_end(&access, display, &mut last_json_line).await? else {

@@ -1,4 +1,4 @@
-//! `multibeam stop`
+//! `multibeam stop`: stops a local run so that it can be resumed.
 
 use multibeam_results::layout::RunDirectory;
 use multibeam_runner::runs::paste::{RunAt, format_command};

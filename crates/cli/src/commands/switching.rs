@@ -1,4 +1,4 @@
-//! `multibeam sonobuoy` and `multibeam hydrophone`
+//! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools.
 
 use std::io;
 
@@ -10,7 +10,7 @@ use crate::args::RawArgs;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::notices::stderr_notices;
 
-/// Carries out a command line of Sonobuoy or Hydrophone. Both have the exit status 1 for whatever goes wrong.
+/// Runs a Sonobuoy or Hydrophone command line. As in both tools, every error gives exit status 1.
 pub(super) async fn run(tool: Tool, args: RawArgs) -> Result<Exit, CliError> {
     let has_succeeded = run_tool(tool, args).await.map_err(CliError::print_now).unwrap_or(false);
     Ok(if has_succeeded { Exit::SUCCESS } else { Exit::FAILED })

@@ -1,4 +1,4 @@
-//! `multibeam verify`
+//! `multibeam verify`: checks results against the rules for Certified Kubernetes.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ use crate::notices::stderr_notices;
 use crate::terminal::{print, print_verbatim};
 use crate::view::verdict::{exit_for_verdict, report_colors};
 
-/// Checks results against the rules of the certification.
+/// Verifies each path, and prints the findings.
 pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliError> {
     if args.rules {
         print(|out| report::rules_text(out))?;
@@ -36,7 +36,7 @@ pub(super) fn run(args: &VerifyArgs, color: ColorChoice) -> Result<Exit, CliErro
     })
 }
 
-/// The result of each path, and whether all targets of the named runs have results.
+/// Returns a report for each set of results at the given paths, and whether all targets of the given runs have results.
 fn verify_paths(args: &VerifyArgs) -> Result<(Vec<VerificationReport>, bool), CliError> {
     let mut request = build_request(args)?;
     let (paths, is_complete) = result_paths(&args.paths, &stderr_notices());
@@ -56,7 +56,7 @@ fn verify_paths(args: &VerifyArgs) -> Result<(Vec<VerificationReport>, bool), Cl
             .iter()
             .map(|evidence| verify_for_certification(evidence, &request, &required_tests)),
     );
-    // What the rules have found says more than a checksum does.
+    // Checksums are checked only if the rules pass, because a rule violation is the more useful error.
     if report::verdict(&reports) == Verdict::Verified {
         verify_run_checksums(&evidence)?;
     }
@@ -76,7 +76,7 @@ fn build_request(args: &VerifyArgs) -> Result<Request, CliError> {
     })
 }
 
-/// The paths of a file, one per line.
+/// Reads a file with one path per line.
 fn changed_files(path: &Path) -> Result<Vec<String>, CliError> {
     let text = read_text(path)?;
     Ok(text.lines().map(str::trim).filter(|line| !line.is_empty()).map(str::to_owned).collect())

@@ -1,4 +1,4 @@
-//! `multibeam web`
+//! `multibeam web`: serves the web UI.
 
 use multibeam_services::signals;
 use multibeam_web::{Source, serve_during};
@@ -8,7 +8,7 @@ use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::print_message;
 
-/// Serves the pages of runs until it is asked to stop.
+/// Serves the web UI until a signal arrives.
 pub(super) async fn run(args: WebArgs) -> Result<Exit, CliError> {
     let source = Source::at((&args.location).into(), stderr_notices()).await?;
     let mut signals = signals()?;

@@ -1,4 +1,4 @@
-//! `multibeam worker`
+//! `multibeam worker`: starts a worker service for one cluster.
 
 use std::time::Duration;
 

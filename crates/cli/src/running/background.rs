@@ -1,5 +1,5 @@
-//! `multibeam run --detach` without a coordinator service: this program checks everything, and another process
-//! of it goes on with the run, without a terminal.
+//! `multibeam run --detach` without a coordinator service: this process validates the run, and a child process without
+//! a terminal continues it.
 
 use std::ffi::{OsStr, OsString};
 use std::fs::File;
@@ -20,27 +20,27 @@ use crate::error::{CliError, Exit};
 use crate::terminal::{print_line, print_message, print_stderr};
 use crate::view::DisplayOptions;
 
-/// The first argument of a process in the background. It is not for people.
+/// The internal first argument that marks the background process.
 const BACKGROUND_ARG: &str = "in-background";
 
-/// What a process in the background prints, in the hidden directory of its run.
+/// The background process's output file, in the run's hidden directory.
 const OUTPUT_FILE: &str = "output.log";
 
-/// If a run begins within this time, nothing is shown of it.
+/// If the run starts within this time, the background process's output is not shown.
 const QUIET_PERIOD: Duration = Duration::from_secs(2);
 
-/// How often to look whether the run has begun.
+/// How often to check whether the run has started.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// If the arguments are those of a process in the background, leaves the terminal and gives the rest of them.
-/// This must happen before any thread exists.
+/// In a background process, detaches from the terminal and removes the marker argument. Otherwise returns `args`
+/// unchanged. Must be called before any thread exists.
 ///
 /// # Errors
-/// When the system refuses a new session.
+/// When `setsid` fails.
 pub fn leave_terminal(mut args: Vec<OsString>) -> Result<Vec<OsString>, CliError> {
     if args.get(1).is_some_and(|first| first == BACKGROUND_ARG) {
         args.remove(1);
-        // Now neither Ctrl-C nor the end of the terminal reaches this process.
+        // In a new session, neither Ctrl-C nor a terminal hangup reaches this process.
         nix::unistd::setsid().map_err(|error| {
             CliError::environment(format!("cannot leave the terminal: {error}"))
         })?;
@@ -48,10 +48,10 @@ pub fn leave_terminal(mut args: Vec<OsString>) -> Result<Vec<OsString>, CliError
     Ok(args)
 }
 
-/// Goes on with a run in the background, and returns when others can follow it there.
+/// Continues a run in a background process, and returns once `multibeam attach` can follow it.
 ///
 /// # Errors
-/// When the run does not begin. What went wrong was printed.
+/// When the run does not start. The cause has been printed.
 pub(crate) async fn continue_run(
     directory: &RunDirectory,
     force: bool,
@@ -63,7 +63,7 @@ pub(crate) async fn continue_run(
             .context(format!("{}", path.display()))
     };
     let had_results = directory.summary().exists();
-    // A short run may have come to its conclusion already.
+    // An early exit is not always a failure: a short run may have finished already.
     let has_failed = |status: ExitStatus| {
         status.code().is_none_or(|code| code > Exit::INCOMPLETE.0.into())
             && (had_results || !directory.summary().exists())
@@ -110,8 +110,8 @@ fn spawn(
         .spawn()
 }
 
-/// Waits until a run can be followed, or until its process has ended before that. If that takes long, because
-/// pods have to start, it shows what the process prints. Ctrl-C ends the process.
+/// Waits until the run can be followed, or returns the exit status if its process exits first. During a slow start,
+/// such as with worker pods, relays the process's output. Ctrl-C terminates the process.
 async fn wait_for_start(
     child: &mut Child,
     directory: &RunDirectory,
@@ -144,10 +144,10 @@ async fn wait_for_start(
     }
 }
 
-/// What the process in the background prints.
+/// The output file of the background process.
 struct OutputLog {
     file: File,
-    /// How much was there before, or was shown.
+    /// The end of the content that was already read, or that existed when the file was opened.
     offset: u64,
 }
 
@@ -159,7 +159,7 @@ impl OutputLog {
         Ok(Self { file, offset })
     }
 
-    /// What is new since it was opened.
+    /// Reads the text appended since the last call, or since the file was opened.
     fn read_new(&mut self) -> io::Result<String> {
         let mut bytes = Vec::new();
         self.file.seek(SeekFrom::Start(self.offset))?;

@@ -1,5 +1,4 @@
-//! Sending the user's cancels to a run. The view goes on in the meantime, and shows a note when a cancel does
-//! not arrive.
+//! Sends cancel requests for Ctrl-C without blocking the live view, and reports requests that are late or fail.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -8,26 +7,28 @@ use std::time::Duration;
 use multibeam_runner::{Control, Error};
 use tokio::time::{Instant, sleep_until};
 
-/// After this time, a cancel has probably not reached the ledger.
+/// If a cancel request has no response after this time, the user is warned that it probably has not reached the ledger
+/// (the run's durable record).
 const CANCEL_WARNING_DELAY: Duration = Duration::from_secs(2);
 
-/// After this time, nobody will answer a kill: the coordinator gives up earlier when its ledger does not
-/// answer.
+/// The time limit for a kill request. Waiting longer is pointless, because the coordinator gives up on writing the
+/// request to the ledger before then.
 const KILL_TIMEOUT: Duration = Duration::from_secs(15);
 
 type CancelFuture = Pin<Box<dyn Future<Output = Result<(), Error>> + Send>>;
 
-/// What happened to a cancel.
+/// A delay or failure of a cancel request.
 #[derive(Debug)]
 pub(super) enum CancelProblem {
-    /// Something to show to the user.
+    /// A message for the user.
     Note(String),
-    /// A kill has failed, so there is no end to wait for.
+    /// A kill request failed, so waiting for the run to end is pointless.
     Fatal(Error),
 }
 
-/// The cancels of one user.
+/// Turns presses of Ctrl-C into cancel and kill requests.
 pub(super) struct Canceller {
+    /// Sends a request. The argument is true for a kill, and false for a graceful cancel.
     send_request: Box<dyn FnMut(bool) -> CancelFuture + Send>,
     in_flight: Option<CancelFuture>,
     presses: u32,
@@ -38,7 +39,6 @@ pub(super) struct Canceller {
 }
 
 impl Canceller {
-    /// Cancels for this run.
     pub(super) fn new(control: Control) -> Self {
         Self::with_sender(move |force| Box::pin(control.cancel(force)))
     }
@@ -53,18 +53,18 @@ impl Canceller {
         }
     }
 
-    /// The user pressed Ctrl-C. The first one cancels, later ones kill. Gives a note for the user.
+    /// Handles Ctrl-C: the first press cancels, and later ones kill. Returns a note for the user.
     pub(super) fn handle_ctrl_c(&mut self) -> &'static str {
         self.presses += 1;
         let force = self.presses > 1;
-        // Do not repeat a kill that has no answer yet: the coordinator would start to wait again.
+        // Do not repeat a pending kill request, which would restart the coordinator's timeout.
         if self.presses < 3 || self.in_flight.is_none() {
             self.in_flight = Some((self.send_request)(force));
         }
         self.warn_at = (!force).then(|| Instant::now() + CANCEL_WARNING_DELAY);
         self.kill_deadline =
             self.kill_deadline.or_else(|| force.then(|| Instant::now() + KILL_TIMEOUT));
-        // The view explains more when the run is cancelled.
+        // The note is short, because the live view prints details once the cancel takes effect.
         if force {
             "killing running specs"
         } else {
@@ -72,7 +72,7 @@ impl Canceller {
         }
     }
 
-    /// Waits for the next thing that happened. Safe to drop.
+    /// Waits until a request is late or fails. Safe to use in `select!`.
     pub(super) async fn next(&mut self) -> CancelProblem {
         loop {
             tokio::select! {
@@ -120,7 +120,7 @@ async fn await_deadline(deadline: Option<Instant>) {
 mod tests {
     use super::*;
 
-    /// Cancels with these answers, for polite ones and for kills; `None` means no answer.
+    /// A canceller with fixed responses to graceful cancels and to kills. `None` never responds.
     fn fake_canceller(
         graceful: Option<Result<(), &'static str>>,
         kill: Option<Result<(), &'static str>>,
@@ -136,7 +136,7 @@ mod tests {
         })
     }
 
-    /// What happens within an hour.
+    /// The next problem, if one occurs within an hour.
     async fn next_problem(canceller: &mut Canceller) -> Option<CancelProblem> {
         tokio::time::timeout(Duration::from_secs(3600), canceller.next()).await.ok()
     }

@@ -1,4 +1,4 @@
-//! The end of a run that was followed: the summary and the exit status.
+//! Prints the final summary of a run, and derives its exit status.
 
 use std::path::Path;
 
@@ -20,13 +20,14 @@ use crate::error::{CliError, Exit};
 use crate::terminal::{print_message, print_text, shown_path};
 use crate::view::DisplayOptions;
 
-/// A shorter part of a spec's name would not tell a person which spec is meant.
+/// The minimum length of a suggested `--spec` value. A shorter one would not identify the spec to a reader.
 const MIN_SELECTOR_LEN: usize = 12;
 
-/// With more failures than this, names are not shortened: each is compared with all others.
+/// With more failures than this, suggested `--spec` values are full spec names, because finding a unique short form
+/// takes quadratic time.
 const MAX_COMPARED_FAILURES: usize = 200;
 
-/// Prints the summary of a run, and gives its exit status. `location` is where commands find the run.
+/// Prints the summary of a run, and returns its exit status. Suggested commands refer to the run at `location`.
 pub(crate) fn print_outcome(
     outcome: &Outcome,
     location: RunAt<'_>,
@@ -43,7 +44,8 @@ pub(crate) fn print_outcome(
     summary.conclusion.map_or(Ok(Exit::INCOMPLETE), |conclusion| last_json_line.finish(&conclusion))
 }
 
-/// `run.json` as `--json` prints it: with the conclusion, if that says more than the verdict.
+/// Returns `run.json` as `--json` prints it. The conclusion (the outcome after known failures are considered) is added
+/// if it has details to report.
 pub(crate) fn summary_json(summary: String, conclusion: &Conclusion) -> Result<String, CliError> {
     Ok(if conclusion.display_sections().is_empty() {
         summary
@@ -52,8 +54,8 @@ pub(crate) fn summary_json(summary: String, conclusion: &Conclusion) -> Result<S
     } + "\n")
 }
 
-/// Prints the summary of a run, with what its reports say about failures, and where its page is. With `--json`, only
-/// the remark on its state is printed, to standard error.
+/// Prints a run's summary, its failure details, and the path of its HTML report. With `--json`, prints only the remark
+/// on the run's state, to standard error.
 pub(crate) fn print_summary(
     summary: &Summary<'_>,
     results: &RunResults,
@@ -76,7 +78,7 @@ pub(crate) fn print_summary(
     Ok(())
 }
 
-/// What the reports of a run say about its failures.
+/// Collects the failure messages and causes from a run's report, with commands to rerun the failed specs.
 pub(crate) fn failure_details(
     run: &RunJson,
     directory: &Path,
@@ -90,7 +92,7 @@ pub(crate) fn failure_details(
         RunFailureDetails { causes: report.causes.clone(), ..RunFailureDetails::default() };
     for (index, target) in run.targets.iter().enumerate() {
         for (spec, failure) in report.failures(index, target) {
-            // `--resume` runs these, and `--rerun-failed` does not.
+            // Specs interrupted by a stop are rerun by `--resume`, not by `--rerun-failed`.
             let is_stopped = target.ended.is_none()
                 && target
                     .failures
@@ -123,8 +125,8 @@ pub(crate) fn failure_details(
     details
 }
 
-/// A value for `--spec` that selects only `spec` among the `failed` ones: the last few words before its tags, or else
-/// its whole name, which `--spec` takes as exact.
+/// A value for `--spec` that selects only `spec` among the `failed` specs: the last few words before its trailing
+/// `[tags]`. If no such words are unique, returns the full name, which `--spec` matches exactly.
 fn spec_selector<'a>(spec: &'a str, failed: &[&str]) -> &'a str {
     let mut untagged = spec;
     while let Some((before, _tag)) = untagged.rsplit_once(" [").filter(|_| untagged.ends_with(']'))

@@ -1,4 +1,5 @@
-//! Showing the events of a run, and turning signals into requests to it.
+//! Displays a run's events, and turns signals into stop or cancel requests. A stopped run can be resumed; a cancelled
+//! run is over.
 
 use std::io;
 use std::time::Duration;
@@ -16,30 +17,29 @@ use crate::error::{CliError, Exit};
 use crate::terminal::{OutputError, Style, now};
 use crate::view::{DisplayOptions, PlainView, View};
 
-/// How often the view is drawn.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 
-/// After how many seconds the clean-up after a stop is first mentioned, and how often from then on.
+/// After a stop, the first note about the suite's teardown appears this many seconds later.
 const TEARDOWN_NOTE_DELAY_SECS: u64 = 2;
 const TEARDOWN_NOTE_INTERVAL_SECS: u64 = 10;
 
-/// The end of a command that nobody reads any more, while its run goes on. Success would be taken for the verdict.
+/// The error when the output is closed while the run continues. Exit status 0 would be mistaken for a passed run.
 const OUTPUT_CLOSED: CliError = CliError::Printed(Exit(BROKEN_PIPE_EXIT_STATUS));
 
-/// What Ctrl-C does.
 #[derive(Debug)]
 enum CtrlCAction {
-    /// It ends a run that has not started.
+    /// Aborts a run that has not started.
     Abort,
-    /// It stops the run, which this command resumes. A second one cancels the run, and a third one kills what is left.
+    /// Stops the run. A second press cancels it, and a third kills the remaining specs. Holds the command that resumes
+    /// the run.
     Stop(String),
-    /// It cancels the run; a second one kills what is left.
+    /// Cancels the run. A second press kills the remaining specs.
     Cancel,
-    /// It stops watching; the run goes on.
+    /// Closes the view. The run continues.
     Detach,
 }
 
-/// Waits for a step before the start of a run. A signal stops that run.
+/// Awaits a step that precedes the start of a run. A signal during the step stops the run.
 pub(crate) async fn stop_on_signal<T>(
     signals: &mut Option<Signals>,
     control: &Control,
@@ -55,7 +55,7 @@ pub(crate) async fn stop_on_signal<T>(
     }
 }
 
-/// Shows a run that this program has started, and gives what comes of it.
+/// Displays a run that this process started, and returns its outcome.
 ///
 /// # Errors
 /// When the run fails, or the output cannot be written.
@@ -76,7 +76,7 @@ pub(crate) async fn follow_own_run<T>(
     Ok(handle.finish().await?)
 }
 
-/// Shows a run of another program until it ends or the user leaves, and gives its last status.
+/// Displays a run of another process until it ends or the user detaches, and returns its last status.
 ///
 /// # Errors
 /// When the run cannot be watched, or the output cannot be written.
@@ -96,7 +96,7 @@ enum ViewExit {
     UserDetached,
 }
 
-/// Without `signals`, they end the program as usual until something has started.
+/// Displays events and handles signals. If `signals` is `None`, signals keep their default action until the view opens.
 async fn event_loop<T>(
     handle: &mut Handle<T>,
     mut signals: Option<Signals>,
@@ -107,7 +107,8 @@ async fn event_loop<T>(
     let null_view = || -> Box<dyn View> { Box::new(PlainView::new(io::sink(), Style::PLAIN)) };
     let output_error = |error: io::Error| CliError::from(OutputError(error));
     let (control, mut view) = (handle.control(), null_view());
-    // Ctrl-C also ends a reader such as `tee`, so a run may be stopping before its first signal is seen.
+    // Ctrl-C also kills a pipe reader such as `tee`, and the closed pipe stops the run. So the run may already be
+    // stopping when the signal arrives.
     let (mut is_stopping, mut has_had_signal, mut has_ended) = (false, false, false);
     let mut stopping_for = Duration::ZERO;
     let mut debounce = SignalDebouncer::default();
@@ -164,7 +165,7 @@ async fn event_loop<T>(
                 }
                 match &ctrl_c {
                     _ if !debounce.is_new_signal() => Ok(()),
-                    // The results are written, but nothing more is waited for.
+                    // Still write the results, but stop waiting for anything else.
                     _ if has_ended => {
                         control.stop();
                         Ok(())
@@ -178,7 +179,7 @@ async fn event_loop<T>(
                         view.finish(handle.status()).map_err(output_error)?;
                         return Ok(ViewExit::UserDetached);
                     }
-                    // The run continues without this program.
+                    // The run continues without this process.
                     CtrlCAction::Cancel if received == ShutdownSignal::Hangup => return Err(OUTPUT_CLOSED),
                     CtrlCAction::Stop(resume) if !has_had_signal && (stopping_for.is_zero() || received != ShutdownSignal::Terminate) => {
                         (is_stopping, has_had_signal) = (true, true);
@@ -217,26 +218,25 @@ async fn event_loop<T>(
     }
 }
 
-/// What asks this program to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ShutdownSignal {
     /// Ctrl-C.
     Interrupt,
     /// SIGTERM, from a service manager or a CI system.
     Terminate,
-    /// The terminal is gone.
+    /// SIGHUP: the terminal was closed.
     Hangup,
 }
 
-/// Everything that asks this program to end.
+/// Listeners for the shutdown signals.
 pub(crate) struct Signals {
     interrupt: Signal,
     terminate: Signal,
-    /// Missing if the program was started with `nohup`.
+    /// `None` if the process was started with `nohup`.
     hangup: Option<Signal>,
 }
 
-/// The field of a process's status with the signals that it ignores.
+/// The field of `/proc/self/status` with the mask of ignored signals.
 const IGNORED_SIGNALS_FIELD: &str = "SigIgn:";
 
 impl Signals {
@@ -270,7 +270,7 @@ impl Signals {
     }
 }
 
-/// Whether a process ignores the end of its terminal, according to its status.
+/// Whether a process ignores SIGHUP, given its `/proc/PID/status`.
 fn ignores_hangup(status: &str) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix(IGNORED_SIGNALS_FIELD));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());

@@ -1,4 +1,5 @@
-//! The last line of `--json`. Scripts read the end of a run from it, so it waits for the conclusion.
+//! Holds back the last line of `--json` output until the run's conclusion (the outcome that decides the exit status)
+//! can be added. Scripts read the outcome from that line.
 
 use multibeam_model::event::{EVENT_FORMAT, EventKind};
 use multibeam_model::status::RunStatus;
@@ -7,12 +8,12 @@ use multibeam_runner::{Conclusion, Event};
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::print_line;
 
-/// A line that is held back. If an error comes in place of a conclusion, it is printed as it is.
+/// The buffered last line. If it is dropped without a conclusion, as after an error, it is printed unchanged.
 #[derive(Debug, Default)]
 pub(crate) struct LastJsonLine(Option<String>);
 
 impl LastJsonLine {
-    /// Takes an event if it says that the run has ended.
+    /// If `event` reports the end of the run, buffers the event and returns true.
     pub(super) fn hold_if_final(&mut self, event: &Event) -> bool {
         match event {
             Event::Run(event) if matches!(event.what, EventKind::RunEnded { .. }) => {
@@ -24,13 +25,13 @@ impl LastJsonLine {
         true
     }
 
-    /// Makes it the line for a run that had ended before, unless there is one.
+    /// Buffers the status of a run that had already ended, unless a line is buffered.
     pub(crate) fn set_if_empty(&mut self, status: &RunStatus) {
         let line = |status| format!(r#"{{"format":{EVENT_FORMAT},"status":{status}}}"#);
         self.0 = self.0.take().or_else(|| serde_json::to_string(status).ok().map(line));
     }
 
-    /// Prints the line, if there is one, and gives the exit status.
+    /// Prints the buffered line, if any, with the conclusion. Returns the exit status.
     pub(crate) fn finish(mut self, conclusion: &Conclusion) -> Result<Exit, CliError> {
         if let Some(line) = self.0.take() {
             print_line(with_conclusion(&line, conclusion)?)?;
@@ -45,7 +46,7 @@ impl Drop for LastJsonLine {
     }
 }
 
-/// A JSON object with `conclusion` as its last key. All else stays as it is.
+/// Appends the key `conclusion` to a JSON object, leaving the rest of the text unchanged.
 pub(crate) fn with_conclusion(object: &str, conclusion: &Conclusion) -> Result<String, CliError> {
     let unclosed = object.trim_end().strip_suffix('}').unwrap_or(object).trim_end();
     let conclusion = serde_json::to_string(conclusion).or_fail(Exit::ENVIRONMENT)?;

@@ -1,4 +1,4 @@
-//! Watching a run that another program runs.
+//! Follows a run that belongs to another process or to a coordinator service.
 
 use multibeam_model::status::RunStatus;
 use multibeam_results::summary::Summary;
@@ -19,8 +19,7 @@ use crate::notices::stderr_notices;
 use crate::terminal::{now, print_message, print_text, stdout_style, terminal_width, warn};
 use crate::view::DisplayOptions;
 
-/// Follows a run until it has ended and its files are written, and gives the last status that was seen. `None` if the
-/// user leaves.
+/// Follows a run until it has ended and its files are written. Returns its last status, or `None` if the user detaches.
 ///
 /// # Errors
 /// When the run cannot be watched or is stopped, or the output cannot be written.
@@ -65,7 +64,7 @@ async fn watch_phases(
             RunAccess::Running(directory, client) => match watch(&client, display, last_line).await
             {
                 Ok(status) if status.verdict.is_none() => return Ok(None),
-                // Otherwise its coordinator has ended just now.
+                // Return the error only if the coordinator still responds. Otherwise it has just exited.
                 Err(error)
                     if error.exit() != Exit::INCOMPLETE
                         && fetch_current_status(&client).await.is_ok() =>
@@ -80,7 +79,7 @@ async fn watch_phases(
     };
     let mut announced_step = None;
     let is_busy = |phase: &Phase| {
-        // The other steps are short.
+        // Only these steps take long enough to announce.
         if let Phase::Active(Activity::Finishing(step @ (Step::Plugins | Step::Tries))) = *phase
             && announced_step.replace(step) != Some(step)
         {
@@ -102,13 +101,13 @@ async fn watch_phases(
     }
 }
 
-/// Waits for something. Returns `false` if the user leaves before.
+/// Awaits `wait`. Returns `false` if a signal arrives first.
 async fn wait_unless_interrupted(wait: impl Future<Output = ()>) -> Result<bool, CliError> {
     let mut signals = Signals::new().or_fail(Exit::ENVIRONMENT)?;
     Ok(tokio::select! { () = wait => true, _ = signals.recv() => false })
 }
 
-/// Waits while the failed specs of a run on services run again. `None` if the user leaves.
+/// Waits while a coordinator service retries the run's failed specs. Returns `None` if the user detaches.
 async fn wait_out_retries(
     client: &RunClient,
     status: RunStatus,
@@ -130,7 +129,7 @@ async fn wait_out_retries(
     }
 }
 
-/// Of a run that has already ended, only the JSON view has something to show.
+/// Displays a run's events. If the run has already ended, only the JSON view prints anything.
 async fn watch(
     client: &RunClient,
     display: DisplayOptions,
@@ -144,7 +143,7 @@ async fn watch(
     follow_read_only(multibeam_runner::watch(client.clone()), display, last_line).await
 }
 
-/// Prints a run for people, with its causes and warnings, and the conclusion if there is one yet.
+/// Prints a run's status as text, with failure causes, warnings, and, once known, whether the job passes.
 pub(crate) fn print_status(summary: &Summary<'_>, color: ColorChoice) -> Result<(), CliError> {
     let as_of = if summary.state.is_under_way() { now() } else { summary.status.updated };
     Ok(print_text(&render_full_status(summary, as_of, terminal_width(), stdout_style(color)))?)

@@ -8,17 +8,16 @@ use multibeam_text::fit;
 
 use super::notice::{print_progress, print_stderr};
 
-/// How often the line is drawn.
 const REDRAW_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A line about the state of some work. It is only there on a terminal.
+/// A progress line. It is drawn only on a terminal.
 #[derive(Debug, Default)]
 pub(crate) struct ProgressMeter {
     last_drawn: Mutex<Option<Instant>>,
 }
 
 impl ProgressMeter {
-    /// Shows a text, unless the last one is too new.
+    /// Redraws the line, at most once per [`REDRAW_INTERVAL`].
     pub(crate) fn show(&self, text: impl FnOnce() -> String) {
         let mut last_drawn = self.last_drawn.lock().unwrap_or_else(PoisonError::into_inner);
         if last_drawn.is_none_or(|last| last.elapsed() >= REDRAW_INTERVAL)

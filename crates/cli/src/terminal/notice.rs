@@ -12,13 +12,13 @@ use multibeam_view::Style;
 
 use crate::args::ColorChoice;
 
-/// Whether messages have colours. There is one standard error, so there is one answer.
+/// Whether standard error uses colours. This is global, like the stream.
 static HAS_COLOR: AtomicBool = AtomicBool::new(false);
 
 /// The last line of standard error. Progress and messages come from different tasks, so they share this state.
 static LAST_LINE: Mutex<LastLine> = Mutex::new(LastLine::Message);
 
-/// What was printed last.
+/// The kind of the line that was printed last.
 #[derive(Clone, Copy, Debug)]
 enum LastLine {
     /// Text that stays.
@@ -28,7 +28,7 @@ enum LastLine {
 }
 
 impl LastLine {
-    /// The bytes that print `text` as the `next` line.
+    /// Records `next` as the last line, and returns the output for `text`, which first erases any progress line.
     fn advance(&mut self, next: Self, text: &str) -> String {
         let erase = match std::mem::replace(self, next) {
             Self::Message => "",
@@ -48,29 +48,28 @@ pub(crate) fn stderr_style() -> Style {
     Style { color: HAS_COLOR.load(Ordering::Relaxed) }
 }
 
-/// The style of findings about files on standard error.
+/// The styles for diagnostics about input files, on standard error.
 pub(crate) fn diagnostic_styles() -> Styles {
     if stderr_style().color { Styles::ANSI } else { Styles::PLAIN }
 }
 
-/// Prints a warning: something is probably not as the user wants it.
+/// Prints `text` with the prefix `warning:`.
 pub(crate) fn warn(text: impl Display) {
     print_message(format_args!("warning: {text}"));
 }
 
-/// Prints a note: something that the user should know.
+/// Prints `text` with the prefix `note:`.
 pub(crate) fn print_note(text: impl Display) {
     print_message(format_args!("note: {text}"));
 }
 
-/// Prints a line about what the command is doing. It may repeat what a server has said, so nothing in it is obeyed by
-/// a terminal.
+/// Prints a status message. Control characters are escaped, because the text may come from a server.
 pub(crate) fn print_message(text: impl Display) {
     print_stderr(format_args!("{}\n", sanitize_lines(&text.to_string())));
 }
 
-/// Prints text, in which a CI runner finds no command. All messages on standard error come through here, except for
-/// the log. If the terminal is gone, nobody is there to read them.
+/// Prints text, escaped so that CI runners do not interpret it as workflow commands. Everything on standard error
+/// except the log goes through here. Write errors, as on a closed terminal, are ignored.
 pub(crate) fn print_stderr(text: impl Display) {
     write(LastLine::Message, &text.to_string());
 }

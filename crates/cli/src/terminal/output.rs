@@ -1,4 +1,4 @@
-//! Results on standard output.
+//! Prints the results of commands on standard output.
 
 use std::fmt;
 use std::io::{self, BufWriter, IsTerminal as _, StdoutLock, Write as _};
@@ -17,10 +17,9 @@ const DEFAULT_COLUMNS: usize = 100;
 #[error("cannot write the output: {0}")]
 pub(crate) struct OutputError(#[from] pub(crate) io::Error);
 
-/// Standard output.
 type BufferedStdout = BufWriter<BlockingWriter<StdoutLock<'static>>>;
 
-/// Prints the text or JSON that `render` writes, so that a CI runner finds no command in it.
+/// Prints the text or JSON that `render` writes, escaped so that CI runners do not interpret it as workflow commands.
 pub(crate) fn print(
     render: impl FnOnce(&mut CiEscapingWriter<&mut BufferedStdout>) -> io::Result<()>,
 ) -> Result<(), OutputError> {
@@ -30,8 +29,8 @@ pub(crate) fn print(
     })
 }
 
-/// Prints exactly what `render` writes: a file for other programs, or commands that are meant for a CI runner. If the
-/// reader is gone (`| head`), this is not an error, and the exit status stays the same.
+/// Prints the output of `render` verbatim: data for other programs, or intended CI workflow commands. A closed pipe
+/// (`| head`) is not an error, and does not change the exit status.
 pub(crate) fn print_verbatim(
     render: impl FnOnce(&mut BufferedStdout) -> io::Result<()>,
 ) -> Result<(), OutputError> {
@@ -42,7 +41,6 @@ pub(crate) fn print_verbatim(
     }
 }
 
-/// Prints a text.
 pub(crate) fn print_text(text: &str) -> Result<(), OutputError> {
     print(|out| out.write_all(text.as_bytes()))
 }
@@ -61,12 +59,12 @@ pub(crate) fn write_json(
     writeln!(out)
 }
 
-/// The style of standard output, as the user wants it.
+/// The style of standard output for this `--color` setting.
 pub(crate) fn stdout_style(color: ColorChoice) -> Style {
     Style::new(color, io::stdout().is_terminal())
 }
 
-/// The width of the terminal, or a usual width if there is none.
+/// The width of the terminal, or a default if there is none.
 pub(crate) fn terminal_width() -> usize {
     terminal_size::terminal_size().map_or(DEFAULT_COLUMNS, |(width, _)| usize::from(width.0))
 }

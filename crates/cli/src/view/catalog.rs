@@ -1,4 +1,4 @@
-//! The specs of a suite, as text and as JSON.
+//! The output of `multibeam list`: a suite's catalog (the list of its specs), as text and as JSON.
 
 mod counts;
 pub(crate) mod json;
@@ -10,11 +10,10 @@ use multibeam_model::run::{SuiteSpec, TargetSpec};
 /// A suite, and the targets that run it.
 #[derive(Debug)]
 pub(crate) struct ListedSuite<'a> {
-    /// Its settings in the run file.
+    /// The suite's settings in the run file.
     pub(crate) suite: &'a SuiteSpec,
-    /// The targets.
     pub(crate) targets: Vec<&'a TargetSpec>,
-    /// What it holds.
+    /// The suite's specs.
     pub(crate) catalog: Catalog,
 }
 
@@ -24,7 +23,7 @@ pub(crate) fn selected_indices(catalog: &Catalog) -> impl Iterator<Item = SpecIn
     indexed.filter(|(_, spec)| spec.is_selected()).map(|(index, _)| index)
 }
 
-/// All specs of a group.
+/// All specs in the scheduling group at `placement`: a single spec, or the specs of an `Ordered` container.
 fn group_members(catalog: &Catalog, placement: Placement) -> &[SpecIndex] {
     match placement {
         Placement::Parallel(group) => &catalog.groups[group.0 as usize],

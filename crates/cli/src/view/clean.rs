@@ -1,4 +1,4 @@
-//! What `multibeam clean` has found and removed, as text and as JSON.
+//! The output of `multibeam clean`, as text and as JSON.
 
 use std::io::{self, Write};
 
@@ -15,14 +15,14 @@ use crate::terminal::{Line, Role, Style, count, short_duration, write_json};
 /// Version of the JSON. New keys do not change it.
 const JSON_FORMAT_VERSION: u32 = 1;
 
-/// A cluster, and what became of its leftovers.
+/// The leftover resources of one cluster, and the outcome of removing them.
 #[derive(Debug)]
 pub(crate) struct ClusterCleanup {
     /// The name of the cluster.
     pub(crate) name: String,
-    /// What was found, or why nothing was seen.
+    /// The leftovers, or the error from listing them.
     pub(crate) survey: Result<Survey, ClusterError>,
-    /// What was removed, or why nothing could be. `None` if it was not tried.
+    /// The outcome of the removal. `None` if it was not attempted.
     pub(crate) report: Option<Result<CleanupReport, LockError>>,
 }
 
@@ -36,6 +36,7 @@ struct CleanJson<'a> {
 struct ClusterJson<'a> {
     name: &'a str,
     error: Option<String>,
+    /// Runs or tools that may still be using the leftovers.
     busy: &'a [String],
     leftovers: Vec<LeftoverJson>,
     kept: &'a [Entry],
@@ -47,12 +48,14 @@ struct ClusterJson<'a> {
 struct LeftoverJson {
     kind: Kind,
     name: String,
+    /// The evidence that a run created the object.
     why: String,
+    /// When the object was created.
     made: Option<Timestamp>,
 }
 
 impl ClusterCleanup {
-    /// How many things can be removed. With `force`, also if a run may need them.
+    /// The number of removable objects. Without `force`, this is 0 if a run may be using them.
     pub(crate) fn removable_count(&self, force: bool) -> usize {
         let survey = self.survey.as_ref().ok().filter(|survey| force || survey.busy.is_empty());
         survey.map_or(0, |survey| survey.leftovers.len())
@@ -63,7 +66,7 @@ impl ClusterCleanup {
         strip_cluster_prefix(error, &self.name)
     }
 
-    /// Whether nothing is left that should go.
+    /// Whether no leftovers remain.
     pub(crate) fn is_clean(&self) -> bool {
         match (&self.survey, &self.report) {
             (Ok(survey), None) => survey.leftovers.is_empty(),
@@ -73,7 +76,7 @@ impl ClusterCleanup {
     }
 }
 
-/// Writes everything as JSON.
+/// Writes each cluster's leftovers and removal results as JSON.
 pub(crate) fn write_cleanups_json(
     out: &mut impl Write,
     cleanups: &[ClusterCleanup],
@@ -106,7 +109,7 @@ pub(crate) fn write_cleanups_json(
     write_json(out, &CleanJson { format: JSON_FORMAT_VERSION, clusters: clusters.collect() })
 }
 
-/// Writes what was found: age, kind, name, and what shows that a run has left it.
+/// Writes each leftover: its age, kind, name, and the evidence that a run created it.
 pub(crate) fn write_leftovers(
     out: &mut impl Write,
     cleanups: &[ClusterCleanup],
@@ -153,7 +156,7 @@ pub(crate) fn write_leftovers(
     Ok(())
 }
 
-/// Writes what was removed, and what is still there.
+/// Writes how many objects were removed, and which could not be.
 pub(crate) fn write_removals(
     out: &mut impl Write,
     cleanups: &[ClusterCleanup],

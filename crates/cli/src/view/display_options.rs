@@ -12,14 +12,13 @@ use super::watch::View;
 use crate::args::ColorChoice;
 use crate::terminal::{Style, stdout_style};
 
-/// How the user wants to see a run.
+/// The flags that choose how a run is displayed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct DisplayOptions {
     /// Events as JSON.
     pub(crate) json: bool,
-    /// Lines, also on a terminal.
+    /// Plain lines instead of the live view, even on a terminal.
     pub(crate) plain: bool,
-    /// Colours.
     pub(crate) color: ColorChoice,
 }
 

@@ -1,4 +1,4 @@
-//! What `multibeam doctor` has found, as text and as JSON.
+//! The findings of `multibeam doctor`, as text and as JSON.
 
 use std::io::{self, Write};
 
@@ -13,7 +13,7 @@ use crate::terminal::{Line, Role, Style, count, width, write_json};
 /// Version of the JSON. New keys do not change it.
 const JSON_FORMAT_VERSION: u32 = 1;
 
-/// Where the text of a finding begins.
+/// The column at which a finding's text starts.
 const MARGIN: usize = 11;
 
 #[derive(Serialize)]
@@ -35,10 +35,12 @@ struct ClusterJson<'a> {
     in_use_by: Option<&'a str>,
     suite_flags: &'a [String],
     findings: &'a [Finding],
+    /// The images that nodes failed to pull.
     unpulled: &'a [PullFailure],
     probe: Option<ProbeJson<'a>>,
 }
 
+/// The results of the probe, which tests cluster features with a few pods.
 #[derive(Serialize)]
 struct ProbeJson<'a> {
     faults: Vec<Fault>,
@@ -46,7 +48,7 @@ struct ProbeJson<'a> {
     seen: &'a Observations,
 }
 
-/// Writes everything as JSON.
+/// Writes each cluster's facts and findings as JSON.
 pub(crate) fn write_findings_json(
     out: &mut impl Write,
     reports: &[ClusterCheckReport],
@@ -78,7 +80,7 @@ pub(crate) fn write_findings_json(
     write_json(out, &DoctorJson { format: JSON_FORMAT_VERSION, clusters: clusters.collect() })
 }
 
-/// Writes a short list for each cluster, the worst first, in lines of at most `columns`.
+/// Writes each cluster's findings, the most severe first, wrapped to `columns`.
 pub(crate) fn write_findings_text(
     out: &mut impl Write,
     reports: &[ClusterCheckReport],
@@ -141,7 +143,7 @@ pub(crate) fn write_findings_text(
     Ok(())
 }
 
-/// A word in the margin, and text beside it in as many lines as it needs.
+/// Word-wraps `text`, with `label` in the margin of the first line.
 fn wrap_with_label(
     label: &str,
     role: Role,

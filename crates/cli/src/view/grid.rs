@@ -1,4 +1,7 @@
-//! The history of tests in a terminal.
+//! The terminal output of `multibeam grid`: the test history of each target.
+//!
+//! A series is the runs of one target. The gate report says whether the CI job passes. Its digest summarizes recent
+//! changes, and its gaps are missing results, such as specs that stopped running.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -26,10 +29,10 @@ const MAX_RUNS: usize = 20;
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 3;
 
-/// The width of what is said about a test.
+/// The width of a test's status label.
 const LABEL_WIDTH: usize = 11;
 
-/// Writes all targets with the tests that do not just pass, and what is new.
+/// Writes each target with its failing, flaky, and fixed tests, followed by the failure causes and the verdict.
 pub(crate) fn write(
     out: &mut impl Write,
     grid: &Grid<'_>,
@@ -66,7 +69,7 @@ pub(crate) fn write(
             gate_report.gaps.stopped_specs_in(&series.name).into_iter().map(|(_, name)| name);
         push_test_lines(series, target_changes, &stopped.collect(), columns, &mut lines);
     }
-    // A reason is of no use if its end is cut off.
+    // These lines end with a reason, so they are never truncated.
     let gaps = Vec::from_iter(gaps::terminal_lines(&gate_report.gaps).iter().map(styled_line));
     let untruncated = lines.len()..lines.len() + gaps.len();
     lines.extend(gaps);
@@ -86,7 +89,7 @@ pub(crate) fn write(
     );
     lines.push(Line::of(verdict, &gate_report.verdict_sentence()));
     for (index, line) in lines.iter().enumerate() {
-        // The verdict must be readable as a whole.
+        // The verdict is never truncated.
         let line = if index < verdict_start && !untruncated.contains(&index) {
             line.clone().fit(columns)
         } else {
@@ -97,7 +100,7 @@ pub(crate) fn write(
     Ok(())
 }
 
-/// A change in one line, or in three if its new value would be cut off.
+/// Adds a change to the target's setup as one line, or as three if the new value would be cut off.
 fn push_change(change: &Change, columns: usize, lines: &mut Vec<Line>) {
     let single_line = format!("  changed {}", words::change(change));
     let texts = match change.before.as_ref().zip(change.now.as_ref()) {
@@ -135,7 +138,7 @@ fn target_line(series: &Series<'_>, status: &str, name_width: usize, now: i64) -
     line
 }
 
-/// The tests that do not just pass, with their newest results.
+/// Adds a line with the latest results for each failing, flaky, or fixed test.
 fn push_test_lines(
     series: &Series<'_>,
     target_changes: &TargetDigest,
@@ -176,7 +179,6 @@ fn push_test_lines(
     }
 }
 
-/// What a test is, in a word or two.
 fn status_label(test: &TestDigest) -> (Role, String) {
     match test.kind {
         Kind::Failing => (Role::Bad, format!("fails {}×", test.failures)),

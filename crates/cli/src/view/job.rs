@@ -1,4 +1,4 @@
-//! The summary of a job on GitHub.
+//! Writes the job summary of GitHub Actions.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -8,7 +8,7 @@ use multibeam_runner::files::write_error;
 
 use crate::error::CliError;
 
-/// Adds text to the summary of the job. Outside of GitHub there is none.
+/// Appends text to the job summary. Does nothing outside of GitHub Actions.
 pub(crate) fn append_job_summary(text: &str) -> Result<(), CliError> {
     let Some(path) = std::env::var_os("GITHUB_STEP_SUMMARY").filter(|path| !path.is_empty()) else {
         return Ok(());

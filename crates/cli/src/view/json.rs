@@ -28,7 +28,7 @@ struct HeaderLine<'a> {
     status: Option<&'a RunStatus>,
 }
 
-/// The end of a target or a run that was stopped.
+/// The end event of a target or run that was stopped.
 #[derive(Serialize)]
 struct StoppedEvent {
     #[serde(flatten)]
@@ -68,13 +68,13 @@ impl<W: Write + Send> View for JsonView<W> {
         Ok(())
     }
 
-    /// Goes to standard error: the output is for programs.
+    /// Prints to standard error, so that standard output stays valid JSON.
     fn note(&mut self, text: &str) -> io::Result<()> {
         print_message(text);
         Ok(())
     }
 
-    /// The coordinator sends no end of a run that can go on, but scripts wait for one.
+    /// Writes end events. The coordinator sends none for a resumable run, but scripts wait for them.
     fn stopped(&mut self, status: &RunStatus, at: Timestamp) -> io::Result<()> {
         if status.verdict.is_some() {
             return Ok(());

@@ -1,8 +1,8 @@
 //! The live view: a block at the bottom of the terminal that is redrawn in place. Important events are
 //! printed above it and stay in the terminal's history. There is no alternate screen.
 //!
-//! It needs only a few escape sequences that every terminal knows, so there is no library: ratatui's inline
-//! viewport has a fixed height and brings about thirty crates, and crossterm would be used for six sequences.
+//! The view needs only six escape sequences that every terminal supports, so it uses no terminal library such as
+//! crossterm. Ratatui's inline viewport has a fixed height, and would add about thirty crates.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -22,13 +22,12 @@ use multibeam_view::narrator::{Narrator, Note};
 use super::watch::{View, stop_message};
 use crate::terminal::{Line, Role, Style, width as width_of};
 
-/// Before and after a frame: draw it at once if the terminal can, hide the cursor, and do not wrap lines that
-/// the terminal finds too wide. All of this is undone after each frame, so that a killed program leaves the
-/// terminal in order.
+/// The escape sequences before and after a frame. The first starts a synchronized update, hides the cursor, and
+/// disables line wrapping. The second undoes all three, so that a killed process leaves the terminal usable.
 const FRAME_ESCAPES: (&str, &str) =
     ("\x1b[?2026h\x1b[?25l\x1b[?7l", "\x1b[?7h\x1b[?25h\x1b[?2026l");
 
-/// If the terminal does not tell its size.
+/// Used if the terminal does not report its size.
 const DEFAULT_SIZE: Size = Size { columns: 80, rows: 24 };
 
 /// The size of a terminal, in characters.
@@ -45,6 +44,7 @@ pub struct LiveView<W: Write> {
     out: W,
     style: Style,
     size: Box<dyn Fn() -> Size + Send>,
+    /// Turns events into messages for the user.
     narrator: Narrator,
     /// Lines to print above the block.
     pending_output: String,
@@ -74,7 +74,7 @@ impl LiveView<Stdout> {
 }
 
 impl<W: Write> LiveView<W> {
-    /// A view on any terminal; `size` is asked before each drawing.
+    /// A view on any terminal. `size` is called before each redraw.
     pub fn new(out: W, style: Style, size: impl Fn() -> Size + Send + 'static) -> Self {
         Self {
             out,
@@ -131,7 +131,7 @@ impl<W: Write> LiveView<W> {
         }
     }
 
-    /// Replaces the block with `lines`, and prints the waiting lines above it.
+    /// Replaces the block with `lines`, and prints the pending lines above it.
     fn draw(&mut self, lines: Vec<String>, size: Size) -> io::Result<()> {
         let was_drawn = self.is_block_drawn();
         if was_drawn && self.pending_output.is_empty() && lines == self.drawn {
@@ -182,8 +182,8 @@ impl<W: Write> LiveView<W> {
 
     fn redraw(&mut self, status: &RunStatus, now: Timestamp) -> io::Result<()> {
         let size = (self.size)();
-        // Three columns stay free: one for terminals that wrap as soon as the last column is written, and two
-        // for the `^C` that a terminal prints at the cursor. On a new row, it would move everything up.
+        // Three columns stay free: one for terminals that wrap as soon as the last column is written, and two for the
+        // `^C` that a terminal echoes at the cursor. If `^C` wrapped to a new row, the block would scroll up.
         let columns = usize::from(size.columns).saturating_sub(3).max(1);
         // One row stays free for lines above the block.
         let rows = usize::from(size.rows).saturating_sub(1).max(1);
@@ -209,7 +209,7 @@ impl<W: Write> LiveView<W> {
 }
 
 impl<W: Write + Send> View for LiveView<W> {
-    /// Does not draw: [`View::tick`] does, however fast events come.
+    /// Only queues lines. [`View::tick`] draws them, so the redraw rate does not depend on the event rate.
     fn update(&mut self, status: &RunStatus, event: Option<&Event>) -> io::Result<()> {
         let Some(event) = event else {
             return Ok(());
@@ -254,7 +254,7 @@ impl<W: Write + Send> View for LiveView<W> {
 
 impl<W: Write> Drop for LiveView<W> {
     fn drop(&mut self) {
-        // The terminal may be gone.
+        // The terminal may have been closed.
         let _ = self.erase_block();
     }
 }
@@ -275,7 +275,7 @@ fn install_panic_hook() {
         let previous_hook = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
             if STDOUT_HAS_BLOCK.swap(false, Ordering::Relaxed) {
-                // Not to standard output, which the thread that panics may be using.
+                // Write to standard error, because the panicking thread may be using standard output.
                 let _ = io::stderr().write_all(b"\r\n");
             }
             previous_hook(info);

@@ -1,4 +1,4 @@
-//! `multibeam aggregator list`: the members of a group, as a table and as JSON.
+//! `multibeam aggregator list`: the members of the aggregators' Raft group, as a table and as JSON.
 
 use multibeam_proto::aggregator::v1::ListMembersResponse;
 use multibeam_text::{Column, Table};
@@ -7,7 +7,7 @@ use serde_json::json;
 /// Version of the `--json` format. New keys do not change it.
 const JSON_FORMAT_VERSION: u32 = 1;
 
-/// The members as a table for people.
+/// The members as a text table.
 pub(crate) fn members_table(list: &ListMembersResponse) -> String {
     let mut table = Table::new([
         Column::right("NODE"),

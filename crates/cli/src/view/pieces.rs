@@ -1,10 +1,10 @@
-//! Paints the lines that comparisons write in pieces.
+//! Converts the styled text spans of a comparison into terminal lines.
 
 use multibeam_compare::show::text::{Line as Pieces, Tone};
 
 use crate::terminal::{Line, Role};
 
-/// Converts a line of the comparison for the terminal. [`Line`] escapes each piece.
+/// Converts one line of spans. [`Line`] escapes the control characters in each.
 pub(crate) fn styled_line(spans: &Pieces) -> Line {
     let mut line = Line::new();
     for (tone, text) in spans {

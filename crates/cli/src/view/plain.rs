@@ -1,4 +1,4 @@
-//! Lines for a log: one for each important event, with the time since the start of the run.
+//! The plain view of a run, for CI logs: one line per important event, with the time since the run started.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write};
@@ -18,7 +18,6 @@ use crate::terminal::{Line, Role, Style, between, offset, sanitize_line, width};
 /// How often the progress of a target is printed.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
 
-/// Columns of the time.
 const TIME_WIDTH: usize = 8;
 
 /// The widest column for names. Longer names push their line to the right.
@@ -29,6 +28,7 @@ const MAX_SUBJECT_WIDTH: usize = 30;
 pub struct PlainView<W> {
     out: W,
     style: Style,
+    /// Turns events into messages for the user.
     narrator: Narrator,
     last_progress: BTreeMap<TargetId, Timestamp>,
 }

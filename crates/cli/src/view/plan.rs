@@ -1,4 +1,7 @@
-//! The forecast for a run, as text, as JSON, and as an HTML page.
+//! The output of `multibeam plan`: the forecast for a run, as text, JSON, or HTML.
+//!
+//! The forecast's `course` is a simulated run. Each of its bars is one execution of a group: a single spec or an
+//! `Ordered` container.
 
 pub(crate) mod html;
 pub(crate) mod json;
@@ -21,15 +24,14 @@ use crate::view::catalog::selected_indices;
 /// A run and its forecast.
 #[derive(Clone, Debug)]
 pub(crate) struct PlanView<'a> {
-    /// The run.
     pub(crate) run: &'a RunSpec,
-    /// The run as the forecast sees it.
+    /// The scheduler's model of the run.
     pub(crate) scenario: &'a Scenario,
-    /// What is known of its clusters.
+    /// The available information about the run's clusters.
     pub(crate) environment: &'a Environment,
     /// The forecast. It is empty if no times are shown.
     pub(crate) forecast: &'a Forecast,
-    /// The suites of the targets, by the targets' indices.
+    /// The list of specs of each target, by target index.
     pub(crate) catalogs: &'a BTreeMap<usize, &'a Catalog>,
     /// The number of selected specs by the source of their durations.
     pub(crate) duration_sources: BTreeMap<Basis, usize>,
@@ -37,17 +39,17 @@ pub(crate) struct PlanView<'a> {
     pub(crate) guessed_targets: Vec<multibeam_model::TargetId>,
     /// When each target would end with `--skip-idle-waits`.
     pub(crate) without_idle_waits: BTreeMap<multibeam_model::TargetId, std::time::Duration>,
-    /// The forecast for each job, if the run is to be divided.
+    /// The forecast for each shard, with `--shards`.
     pub(crate) shards: &'a [shards::PlannedShard],
     /// The assumed memory of a suite process, in bytes.
     pub(crate) process_memory: u64,
 }
 
-/// What stands in the place of a target's times if most of its durations are guesses.
+/// Shown instead of a target's times if most of its durations are guesses.
 const UNKNOWN_TIME_TEXT: &str = "unknown: most durations are guesses (hint: the first run learns them, \
                        and `multibeam durations import` reads earlier results)";
 
-/// A row of the chart: the specs of one process and of those that replace it.
+/// A row of the timeline chart: the groups that one suite process runs, including after restarts.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Row<'a> {
     pub(crate) bars: Vec<&'a GroupExecution>,
@@ -90,7 +92,7 @@ impl<'a> PlanView<'a> {
         }
     }
 
-    /// The name of a bar: its first spec, and how many follow.
+    /// The label of a chart bar: the group's first selected spec, and the number of further specs.
     pub(crate) fn bar_name(&self, bar: &GroupExecution) -> String {
         let catalog = self.catalogs.get(&(bar.target.0 as usize));
         let Some(catalog) = catalog else {
@@ -137,8 +139,7 @@ impl<'a> PlanView<'a> {
     }
 }
 
-/// The number of selected specs by the source of their durations. Catalogs and durations are given by the
-/// targets' indices.
+/// Counts the selected specs by the source of their durations. Both maps are keyed by target index.
 pub(crate) fn count_duration_sources(
     catalogs: &BTreeMap<usize, &Catalog>,
     durations: &BTreeMap<usize, Durations>,

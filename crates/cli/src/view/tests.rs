@@ -1,4 +1,4 @@
-//! What the views print, from the same stories.
+//! Tests the output of the plain, JSON, and live views on the same scripted runs.
 
 mod waits;
 

@@ -1,4 +1,4 @@
-//! The exit status and the colours for the verdict of `verify` and `bundle` on conformance results.
+//! Helpers for `multibeam verify` and `multibeam bundle`: their exit status, and the colour setting of their reports.
 
 use multibeam_conformance::Verdict;
 use multibeam_conformance::report::Paint;
@@ -16,7 +16,7 @@ pub(crate) fn exit_for_verdict(verdict: Verdict) -> Exit {
     }
 }
 
-/// Colours as the user wants them on standard output.
+/// The colour setting for standard output.
 pub(crate) fn report_colors(color: ColorChoice) -> Paint {
     Paint { color: stdout_style(color).color }
 }

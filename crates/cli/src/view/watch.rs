@@ -8,7 +8,8 @@ use multibeam_model::time::Timestamp;
 
 /// A way to show a run.
 pub trait View: Send {
-    /// Handles an event. `status` is the status after it. Without an event, it is a snapshot.
+    /// Handles an event, which `status` already reflects. If `event` is `None`, `status` is a snapshot of a run in
+    /// progress.
     ///
     /// # Errors
     /// When the output cannot be written.
@@ -27,8 +28,8 @@ pub trait View: Send {
     /// When the output cannot be written.
     fn note(&mut self, text: &str) -> io::Result<()>;
 
-    /// The user has stopped the run, and `resume` is the command that continues it. From now on, what follows
-    /// from the stop is not shown as trouble.
+    /// Called when the user stops the run. `resume` is the command that continues it. From then on, the consequences of
+    /// the stop are not shown as problems.
     ///
     /// # Errors
     /// When the output cannot be written.
@@ -44,14 +45,14 @@ pub trait View: Send {
         Ok(())
     }
 
-    /// Ends the view, so that others can write to the output. The run may go on.
+    /// Closes the view, so that other code can write to the output. The run may continue.
     ///
     /// # Errors
     /// When the output cannot be written.
     fn finish(&mut self, status: &RunStatus) -> io::Result<()>;
 }
 
-/// What a user reads who has pressed Ctrl-C.
+/// The message shown after the first Ctrl-C.
 pub(super) fn stop_message(resume: &str) -> String {
     format!(
         "stopping; resume with `{resume}`\na second Ctrl-C, or `multibeam cancel`, cancels the run permanently"

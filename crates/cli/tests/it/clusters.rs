@@ -1,4 +1,4 @@
-//! `multibeam doctor` and `multibeam clean` against a stand-in API server.
+//! `multibeam doctor` and `multibeam clean` against a fake API server.
 
 use std::path::Path;
 

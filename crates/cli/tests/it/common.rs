@@ -1,4 +1,4 @@
-//! Helpers for the tests of the program.
+//! Helpers for tests that run the `multibeam` binary.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};

@@ -1,5 +1,5 @@
-//! The program accepts the command lines in `deploy/kubernetes`, and the page for operators has all flags.
-//! The systemd units are started by tests/e2e/tests/e2e/deploy.rs.
+//! Checks that the binary accepts the command lines in `deploy/kubernetes`, and that the operator documentation lists
+//! all flags. The systemd units are started by tests/e2e/tests/e2e/deploy.rs.
 
 use std::fs;
 use std::path::{Path, PathBuf};

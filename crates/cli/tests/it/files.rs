@@ -1,4 +1,4 @@
-//! Files that never end are refused, and none is left half-written.
+//! File handling: endless input is rejected, and no output file is left half-written.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};

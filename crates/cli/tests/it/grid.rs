@@ -1,4 +1,4 @@
-//! `grid`, over results as different tools leave them.
+//! `multibeam grid` on the results of different tools.
 
 mod agreement;
 mod answers;

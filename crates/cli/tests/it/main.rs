@@ -1,4 +1,4 @@
-//! The program, as users call it, and the pages that describe it.
+//! Integration tests of the `multibeam` binary and of its documentation.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod air_gaps;

@@ -1,4 +1,4 @@
-//! The script of docs/certification.md that opens pull requests, with local repositories and a stand-in for `gh`.
+//! Runs the script in docs/certification.md that opens pull requests, with local repositories and a fake `gh`.
 
 use std::fs;
 use std::path::Path;

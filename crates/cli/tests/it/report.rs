@@ -1,4 +1,4 @@
-//! `report`: the pages of runs and of other tools' results.
+//! `multibeam report`: HTML reports for runs and for other tools' results.
 
 use std::fs;
 use std::path::Path;

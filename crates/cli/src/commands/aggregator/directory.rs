@@ -1,5 +1,5 @@
-//! `multibeam aggregator check`, `backup`, and `restore`: work on the directory of an aggregator that is not
-//! running.
+//! `multibeam aggregator check`, `backup`, and `restore`: maintain the data directory of a stopped aggregator. The
+//! directory holds one Raft member's copy of the ledger, the record of all runs.
 
 use std::fs::File;
 use std::io::{BufReader, BufWriter, Write as _};
@@ -49,7 +49,7 @@ pub(super) fn backup(dir: &Path, file: &Path) -> Result<Exit, CliError> {
     let write_error = |error: std::io::Error| {
         CliError::environment(format!("cannot write {}: {error}", file.display()))
     };
-    // Like the ledger, it has the arguments and the environment of suites.
+    // Only the owner may read the backup, because it contains the suites' arguments and environment variables.
     let out = multibeam_files::create_private_file(file).map_err(write_error)?;
     let mut out = BufWriter::new(out);
     let summary = store::backup(dir, &mut out).map_err(store_error).and_then(|summary| {
@@ -74,7 +74,7 @@ pub(super) fn restore(file: &Path, dir: &Path, node: Option<u64>) -> Result<Exit
     Ok(Exit::SUCCESS)
 }
 
-/// Turns the directory of a survivor into a group of one.
+/// Turns the directory of a surviving member into a single-member group.
 pub(super) fn restore_alone(
     dir: &Path,
     group: &str,
@@ -104,7 +104,7 @@ pub(super) fn restore_alone(
     Ok(Exit::SUCCESS)
 }
 
-/// A directory without a ledger is a mistake of the user.
+/// Picks the exit status for a store error. A directory without a ledger is invalid input.
 fn store_error(error: StoreError) -> CliError {
     let exit = match error {
         StoreError::NoLedger { .. } => Exit::INPUT,

@@ -1,4 +1,4 @@
-//! `multibeam aggregator list`, `add`, and `remove`.
+//! `multibeam aggregator list`, `add`, and `remove`: manage the members of the aggregators' Raft group.
 
 use multibeam_services::group::{Group, no_leader};
 
@@ -8,7 +8,7 @@ use crate::notices::stderr_notices;
 use crate::terminal::{print_line, print_text};
 use crate::view::members::{members_json, members_table};
 
-/// Lists the members of a group. Without a leader, the list is what another member knows.
+/// Lists the members of a group. Without a leader, the list comes from another member and may be stale.
 pub(super) async fn list(
     location: &GroupLocation,
     allow_stale: bool,
@@ -26,7 +26,7 @@ pub(super) async fn list(
     if has_leader || allow_stale { Ok(Exit::SUCCESS) } else { Err(no_leader().into()) }
 }
 
-/// Adds a member, and waits until it votes unless the user does not want to.
+/// Adds a member and, unless `no_wait` is set, waits until it becomes a voter.
 pub(super) async fn add(
     location: &GroupLocation,
     node: u64,
@@ -43,7 +43,7 @@ pub(super) async fn add(
     Ok(Exit::SUCCESS)
 }
 
-/// Removes a member for good.
+/// Removes a member permanently.
 pub(super) async fn remove(
     location: &GroupLocation,
     node: u64,

@@ -1,4 +1,4 @@
-//! `multibeam coverage add`
+//! `multibeam coverage add`: imports audit events and OpenAPI descriptions into the coverage database.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -18,11 +18,11 @@ use crate::error::{CliError, Exit};
 use crate::notices::stderr_notices;
 use crate::terminal::{count, print_line, print_message, print_note, warn};
 
-/// Endings that do not belong to the name of a log.
+/// File extensions that are stripped to derive a run name from a log's file name.
 const LOG_EXTENSIONS: [&str; 9] =
     [".gz", ".zst", ".tar", ".tgz", ".zip", ".json", ".jsonl", ".log", ".txt"];
 
-/// How many bytes of events wait for one that names the release.
+/// How many bytes of events are buffered while no event has identified the Kubernetes release.
 const MAX_BUFFERED_BYTES: usize = 1 << 20;
 
 /// Adds an OpenAPI description and audit logs.
@@ -95,7 +95,7 @@ pub(super) fn run(args: &AddArgs, store_path: &Path) -> Result<Exit, CliError> {
     Ok(Exit::SUCCESS)
 }
 
-/// Adds each list that the webhook gets, and returns the sum.
+/// Adds each event list that the webhook receives, and returns the totals.
 fn add_from_webhook(
     address: SocketAddr,
     args: &AddArgs,
@@ -117,7 +117,7 @@ fn add_from_webhook(
                 }
                 return Ok(());
             }
-            // Unlike a file, these events cannot be read again.
+            // Unlike a file, these events cannot be read again, so assume the newest release instead of failing.
             Err(StoreError::Release(_)) => {
                 let newest = *log.release.insert(store.scope(None, None)?.release);
                 warn(format_args!("no event names the release, so they count for {newest}"));
@@ -168,7 +168,7 @@ fn add_openapi(store: &mut Store, args: &AddArgs, file: &Path) -> Result<(), Cli
     Ok(())
 }
 
-/// The name of a log without its endings.
+/// The log's file name without its extensions.
 fn default_run_name(path: &Path) -> String {
     if path == Path::new("-") {
         return "input".to_owned();

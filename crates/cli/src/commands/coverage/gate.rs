@@ -1,4 +1,4 @@
-//! `multibeam coverage gate`
+//! `multibeam coverage gate`: fails if a release added API operations without conformance tests.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -14,7 +14,7 @@ use crate::error::{CliError, Exit};
 use crate::terminal::{Style, count, print_note, print_text, warn};
 use crate::view::coverage as view;
 
-/// Says whether the new operations of a release have conformance tests.
+/// Checks whether the new operations of a release have conformance tests.
 pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, CliError> {
     let scope = store.scope(args.release, args.run.as_deref())?;
     store.check_earlier(scope.release)?;
@@ -53,7 +53,7 @@ pub(super) fn run(args: &GateArgs, store: &Store, style: Style) -> Result<Exit, 
     Ok(if passed { Exit::SUCCESS } else { Exit::FAILED })
 }
 
-/// The operations in a list, in lower case. Names that no release has cause a warning.
+/// Reads operation names from a file, in lower case. Warns about names that exist in no release.
 fn read_operation_names(path: &Path, coverage: &[Coverage]) -> Result<BTreeSet<String>, CliError> {
     let text = read_text(path)?;
     let built_in = all_built_in()

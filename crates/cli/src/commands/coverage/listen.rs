@@ -12,7 +12,8 @@ use crate::args::WebhookArgs;
 use crate::error::{CliError, Exit, OrFail as _};
 use crate::terminal::{print_message, warn};
 
-/// Gives `on_events` the events of each list as lines, until a signal comes. The sender is answered after that.
+/// Passes each event list to `on_events`, one event per line, until a signal arrives. The API server gets its response
+/// only after `on_events` returns.
 pub(super) fn receive_audit_events(
     address: SocketAddr,
     args: &WebhookArgs,

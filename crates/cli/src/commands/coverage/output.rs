@@ -1,4 +1,4 @@
-//! What the subcommands of `multibeam coverage` share: JSON output, and notes on missing or outdated data.
+//! Output helpers for the subcommands of `multibeam coverage`: JSON, and notes on missing or outdated data.
 
 use multibeam_conformance::Minor;
 use multibeam_coverage::answers::Scope;
@@ -8,10 +8,10 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::terminal::{print_note, warn};
 
-/// The number of the JSON formats. New keys do not change it.
+/// Version of the JSON formats. New keys do not change it.
 pub(super) const JSON_FORMAT_VERSION: u32 = 1;
 
-/// An object with the number of its format.
+/// Adds the format version to the keys of the JSON object in `found`.
 #[derive(Serialize)]
 struct VersionedJson<T> {
     format: u32,
@@ -19,7 +19,7 @@ struct VersionedJson<T> {
     found: T,
 }
 
-/// Says so if nothing is tested only because there is no log, or if the answer is older than its release.
+/// Prints a note if the scope's release has no audit log or uses outdated data. Returns `scope` unchanged.
 pub(super) fn note_missing_data(scope: Scope, store: &Store) -> Result<Scope, StoreError> {
     if !store.has_log(scope.release)? {
         print_note(format_args!(
@@ -31,7 +31,7 @@ pub(super) fn note_missing_data(scope: Scope, store: &Store) -> Result<Scope, St
     Ok(scope)
 }
 
-/// Says what an answer about a release takes from an earlier one.
+/// Tells the user if data for `release` is borrowed from an earlier release.
 pub(super) fn note_if_outdated(release: Minor, store: &Store) -> Result<(), StoreError> {
     match store.outdated(release)? {
         Some(outdated @ ReleaseFallback::Operations { .. }) => warn(outdated),

@@ -1,8 +1,8 @@
-//! `multibeam coverage policy`
+//! `multibeam coverage policy`: prints the audit policy that coverage needs.
 
 use crate::args::Installer;
 
-/// The audit policy, or how an installer makes an API server use it.
+/// The audit policy, or the installer configuration that enables it.
 pub(super) const fn text(installer: Option<Installer>) -> &'static str {
     match installer {
         None => include_str!("policy/policy.yaml"),

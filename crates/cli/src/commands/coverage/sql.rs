@@ -1,4 +1,4 @@
-//! `multibeam coverage sql`
+//! `multibeam coverage sql`: queries the coverage database.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::args::{SqlArgs, SqlFormat};
 use crate::error::{CliError, Exit};
 use crate::terminal::{Style, paint_table, print_text, print_verbatim};
 
-/// Prints the answer to a query.
+/// Runs a query and prints its result.
 pub(super) fn run(args: &SqlArgs, path: &Path, style: Style) -> Result<Exit, CliError> {
     let store = Store::open(path)?;
     note_if_outdated(store.scope(None, None)?.release, &store)?;

@@ -1,4 +1,4 @@
-//! `multibeam coverage watch`
+//! `multibeam coverage watch`: shows live which API operations a new test uses.
 
 use std::io::{self, BufRead as _, IsTerminal as _, Read as _, Write as _};
 use std::path::Path;
@@ -15,10 +15,10 @@ use crate::args::WatchArgs;
 use crate::error::{CliError, Exit};
 use crate::terminal::{OutputError, print_line, print_note, sanitize_line};
 
-/// The longest line on standard input.
+/// The maximum length of a line on standard input.
 const MAX_LINE_BYTES: usize = 256 << 20;
 
-/// Shows what a user agent does, until the log ends or the webhook is stopped.
+/// Prints the operations that a user agent calls, until the log ends or the webhook is stopped.
 pub(super) fn run(args: &WatchArgs, store_path: &Path) -> Result<Exit, CliError> {
     let store = match Store::open(store_path) {
         Err(StoreError::Missing(_)) => Store::empty()?,
@@ -34,11 +34,11 @@ pub(super) fn run(args: &WatchArgs, store_path: &Path) -> Result<Exit, CliError>
     note_if_outdated(scope.release, &store)?;
     let mut tracker = LiveCoverage::new(store.coverage(&scope)?, &args.user_agent);
     let mut out = CiEscapingWriter::new(BlockingWriter(io::stdout()));
-    // Line by line, so that each operation is shown with the figures of its moment.
+    // Process one line at a time, so that each operation is printed with the totals at that point.
     let mut process_line = |line: &[u8]| {
-        // Other lines do not matter to somebody who waits for a test.
+        // Lines that are not audit events are ignored.
         for update in tracker.read(line).unwrap_or_default() {
-            // The input may never end, so a reader that is gone has to end the command.
+            // The input may never end, so a closed output pipe must end the command.
             writeln!(out, "{}", describe_update(&update, &tracker)).map_err(OutputError)?;
         }
         Ok(())

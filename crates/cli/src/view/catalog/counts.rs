@@ -1,4 +1,4 @@
-//! Counting selected specs by SIG, tag, and label.
+//! Counts the selected specs in a suite's catalog (its list of specs) by SIG, tag, and label.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,13 +17,13 @@ pub(super) struct Counts {
     pub(super) pending: usize,
     /// Specs that run alone on their cluster.
     pub(super) serial: usize,
-    /// Groups that run in the parallel phase.
+    /// The number of scheduling groups (single specs or `Ordered` containers) that can run in parallel.
     pub(super) parallel_groups: usize,
-    /// By `[sig-...]`.
+    /// The number of specs with each `[sig-...]` tag.
     pub(super) sigs: BTreeMap<String, usize>,
-    /// By other words in brackets.
+    /// The number of specs with each other tag, such as `[Slow]`.
     pub(super) tags: BTreeMap<String, usize>,
-    /// By Ginkgo label.
+    /// The number of specs with each Ginkgo label.
     pub(super) labels: BTreeMap<String, usize>,
 }
 
@@ -54,7 +54,7 @@ impl Counts {
     }
 }
 
-/// The most frequent first.
+/// The entries of `map`, the most frequent first.
 pub(super) fn by_frequency(map: &BTreeMap<String, usize>) -> Vec<(&str, usize)> {
     let mut entries: Vec<(&str, usize)> = map.iter().map(|(name, n)| (name.as_str(), *n)).collect();
     entries.sort_by_key(|(_, n)| std::cmp::Reverse(*n));

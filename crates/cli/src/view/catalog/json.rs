@@ -1,4 +1,4 @@
-//! `multibeam list --json`
+//! The output of `multibeam list --json`.
 //!
 //! ```json
 //! {
@@ -110,7 +110,7 @@ pub(crate) fn write(
     writeln!(out)
 }
 
-/// Writes the targets of a run file as a list in one line, which GitHub takes as an axis of a matrix.
+/// Writes the targets of a run file as a one-line JSON array, for use in a GitHub Actions matrix.
 pub(crate) fn write_matrix(out: &mut impl Write, file: &LoadedRunFile) -> io::Result<()> {
     let cells = file.run.targets.iter().enumerate().map(|(index, target)| {
         let release =

@@ -1,4 +1,4 @@
-//! `multibeam list` for people.
+//! The text output of `multibeam list`.
 
 use std::io::{self, Write};
 
@@ -61,13 +61,14 @@ fn header_lines(listed: &ListedSuite<'_>, counts: &Counts) -> Vec<Line> {
     line.push(Role::Plain, &text);
     lines.push(line);
 
-    // Newer suites have labels where older ones have words in brackets. Some have both.
+    // Newer suites use Ginkgo labels, older ones use `[tags]` in spec names, and some use both. Omit labels that repeat
+    // a tag.
     let is_only_label = |label: &&(&str, usize)| {
         !counts.sigs.contains_key(label.0) && !counts.tags.contains_key(label.0)
     };
     let labels: Vec<(&str, usize)> = by_frequency(&counts.labels);
     let labels: Vec<(&str, usize)> = labels.iter().filter(is_only_label).copied().collect();
-    // Tags with blanks are names of drivers and test patterns, which nobody selects by.
+    // Tags with spaces name drivers and test patterns, and are not used for selection.
     let tags = by_frequency(&counts.tags);
     let tags: Vec<(&str, usize)> = tags.into_iter().filter(|(tag, _)| !tag.contains(' ')).collect();
     for (title, list) in [("SIGs", by_frequency(&counts.sigs)), ("tags", tags), ("labels", labels)]
@@ -95,7 +96,8 @@ fn write_specs(out: &mut impl Write, catalog: &Catalog, style: Style) -> io::Res
     Ok(())
 }
 
-/// A bracket around the specs of a group. They run on one process, one after the other.
+/// This spec's segment of the bracket that marks an `Ordered` container, whose specs run in sequence on one process.
+/// Blank for a spec that is scheduled alone.
 fn group_mark(catalog: &Catalog, index: SpecIndex) -> &'static str {
     let group = group_members(catalog, catalog.spec(index).placement).iter().copied();
     let group: Vec<SpecIndex> =

@@ -14,7 +14,7 @@ use crate::terminal::{Style, count};
 pub(crate) struct Gate<'a> {
     /// The release.
     pub(crate) release: Minor,
-    /// Whether each new operation has a conformance test, or needs it later.
+    /// Whether every new operation has a conformance test or is listed as pending (its test is due later).
     pub(crate) passed: bool,
     /// The new operations without a conformance test.
     pub(crate) missing: Vec<&'a Coverage>,

@@ -1,4 +1,4 @@
-//! The tables that `multibeam coverage` prints: which operations of the Kubernetes API tests use.
+//! The tables that `multibeam coverage` prints. They show which Kubernetes API operations the tests call.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use multibeam_text::Table;
 
 use crate::terminal::{Style, count, paint_table};
 
-/// A number with its share of another one.
+/// Two table cells: a count, and its percentage of `total`.
 fn count_with_percent(part: usize, total: usize) -> [String; 2] {
     let percent = (part * 100).checked_div(total).map(|percent| format!("{percent}%"));
     [part.to_string(), percent.unwrap_or_default()]
@@ -26,7 +26,7 @@ fn counts_row(name: &str, counts: &Counts) -> Vec<String> {
 
 const COUNTS_HEADER: [&str; 6] = ["operations", "number", "tested", "", "by conformance tests", ""];
 
-/// What the answer is about, as the first words of a line.
+/// The release and, if one is selected, the run.
 fn scope_title(scope: &Scope) -> String {
     match &scope.run {
         Some(run) => format!("{} in {run}", scope.release),
@@ -34,7 +34,7 @@ fn scope_title(scope: &Scope) -> String {
     }
 }
 
-/// The counts of a release.
+/// Renders the number of operations, total and tested, for each stability level of a release.
 pub(crate) fn summary(summary: &Summary, style: Style) -> String {
     let mut table = Table::new(COUNTS_HEADER);
     for (name, counts) in [
@@ -57,7 +57,7 @@ pub(crate) fn summary(summary: &Summary, style: Style) -> String {
     )
 }
 
-/// The counts of each part of the API.
+/// Renders the number of operations, total and tested, for each API group or kind.
 pub(crate) fn breakdown_table(parts: &[Part], style: Style) -> String {
     let mut table = Table::new(COUNTS_HEADER);
     for part in parts {
@@ -66,7 +66,7 @@ pub(crate) fn breakdown_table(parts: &[Part], style: Style) -> String {
     paint_table(&table, style)
 }
 
-/// What the tests of a SIG use.
+/// API usage by the tests of one SIG.
 #[derive(Debug, serde::Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct SigUsage {
@@ -76,7 +76,7 @@ pub(crate) struct SigUsage {
     tests: usize,
     /// How many operations they use.
     operations: usize,
-    /// How many of them the tests of no other SIG use.
+    /// How many of these operations no other SIG's tests use.
     only_here: usize,
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn sig_table(sigs: &[SigUsage], style: Style) -> String {
     paint_table(&table, style)
 }
 
-/// Operations, each with what a test would have to do.
+/// Lists untested operations, each with the request that a test would have to make.
 pub(crate) fn untested_table(coverage: &[&Coverage], style: Style) -> String {
     let mut table = Table::new(["operation", "a test would have to"]);
     for entry in coverage {
@@ -191,7 +191,7 @@ pub(crate) fn progress_table(progress: &[Progress], style: Style) -> String {
     paint_table(&table, style)
 }
 
-/// The runs of a store.
+/// Lists the runs in the coverage database.
 pub(crate) fn runs_table(runs: &[Run], style: Style) -> String {
     let mut table = Table::new(["run", "release", "requests", "from", "to"]);
     for run in runs {
@@ -202,7 +202,7 @@ pub(crate) fn runs_table(runs: &[Run], style: Style) -> String {
     paint_table(&table, style)
 }
 
-/// What tests use in only one of two runs or releases.
+/// The operations that tests use in only one of two runs or releases.
 pub(crate) fn changes_table(changes: &[Change], style: Style) -> String {
     if changes.is_empty() {
         return "tests use the same operations in both\n".to_owned();
@@ -220,7 +220,7 @@ pub(crate) fn changes_table(changes: &[Change], style: Style) -> String {
     paint_table(&table, style)
 }
 
-/// Requests without an operation.
+/// Lists the requests that match no API operation.
 pub(crate) fn unmatched_table(unmatched: &[UnmatchedRequests], style: Style) -> String {
     if unmatched.is_empty() {
         return "every request belongs to an operation\n".to_owned();

@@ -1,4 +1,4 @@
-//! `multibeam history list --json`
+//! The output of `multibeam history list --json`.
 //!
 //! ```json
 //! {
@@ -38,7 +38,7 @@ struct Spec<'a> {
     seconds: Vec<f64>,
 }
 
-/// Writes what is wanted.
+/// Writes the durations that match the filter.
 pub(crate) fn write(
     out: &mut impl Write,
     history: &History,

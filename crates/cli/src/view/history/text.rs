@@ -1,4 +1,4 @@
-//! `multibeam durations list` for people.
+//! The text output of `multibeam durations list`.
 
 use std::io::{self, Write};
 

@@ -1,4 +1,4 @@
-//! A plan as an HTML page that needs no other files.
+//! The output of `multibeam plan --html`: a self-contained HTML report.
 
 use std::borrow::Cow;
 
@@ -11,7 +11,8 @@ use multibeam_pages::{Bar, Column, Kind, Lane, Page, Row, Timeline, table, visib
 use super::{PlanView, UNKNOWN_TIME_TEXT};
 use crate::terminal::{count, short_duration};
 
-/// The whole page.
+/// Renders the report. If a target's spec durations are mostly guesses, its estimate, the timeline, and the critical
+/// path are omitted.
 pub(crate) fn page(plan: &PlanView<'_>) -> String {
     let (mut targets, mut guessed) = (Vec::new(), Vec::new());
     for ((id, scenario), target) in plan.scenario.targets().zip(&plan.forecast.targets) {

@@ -1,4 +1,4 @@
-//! `multibeam plan --json`
+//! The output of `multibeam plan --json`.
 //!
 //! ```json
 //! {
@@ -46,6 +46,7 @@ struct Plan<'a> {
     durations: &'a BTreeMap<Basis, usize>,
     targets: Vec<Target<'a>>,
     clusters: Vec<Cluster<'a>>,
+    /// Every execution in the simulated run: the bars of the timeline chart.
     bars: Vec<Execution<'a>>,
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
     shards: &'a [PlannedShard],
@@ -58,9 +59,11 @@ struct Target<'a> {
     expected_seconds: f64,
     low_seconds: f64,
     high_seconds: f64,
-    /// Whether a real run can be expected to end by then.
+    /// Whether a real run can be expected to end within `high_seconds`.
     has_upper_limit: bool,
+    /// A lower bound for the target's duration: the best case.
     limit_seconds: f64,
+    /// The expected duration divided by the lower bound.
     ratio: f64,
     one_more_cluster_seconds: f64,
     more_processes_seconds: f64,

@@ -48,7 +48,7 @@ pub(super) fn write_sizes(out: &mut impl Write, shards: &[PlannedShard]) -> io::
     writeln!(out, "\n{}", table.lines().join("\n"))
 }
 
-/// Writes a line for each shard, if there are any. `unsharded_time` is the time of one job.
+/// Writes a line for each shard, if there are any. `unsharded_time` is the run's duration as a single job.
 pub(super) fn write(
     out: &mut impl Write,
     shards: &[PlannedShard],

@@ -1,4 +1,5 @@
-//! `multibeam plan` for people.
+//! The text output of `multibeam plan`. The forecast's `course` is a simulated run, in which each bar is one execution
+//! of a group: a single spec or an `Ordered` container.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -15,7 +16,7 @@ const MAX_CRITICAL_GROUPS: usize = 5;
 /// Columns before a row of the chart.
 const MARGIN: usize = 6;
 
-/// Writes the figures of every target and a chart of every cluster.
+/// Writes the estimates for every target and a chart for every cluster.
 pub(crate) fn write(
     out: &mut impl Write,
     plan: &PlanView<'_>,
@@ -116,7 +117,7 @@ fn estimate_lines(plan: &PlanView<'_>, id: TargetId, width: usize) -> Vec<Line> 
     longest.truncate(MAX_CRITICAL_GROUPS);
     longest.sort_by_key(|bar| bar.from);
     let names: Vec<String> = longest.iter().map(|bar| sanitize_line(&plan.bar_name(bar))).collect();
-    // The margin, the length, and the gap between them.
+    // 13 columns hold the margin, the duration, and the gap before the name.
     let names = fit_apart(&names, width.saturating_sub(13));
     for (bar, name) in longest.iter().zip(names) {
         lines
@@ -129,7 +130,8 @@ fn chart_width(width: usize) -> usize {
     width.saturating_sub(MARGIN + 1).clamp(20, 200)
 }
 
-/// One line for each process. A column shows what the process does for most of that time.
+/// Writes a cluster's timeline with one line per process. Each column is a time slice, and shows the process's main
+/// activity in it.
 fn write_chart(
     out: &mut impl Write,
     plan: &PlanView<'_>,
@@ -146,6 +148,7 @@ fn write_chart(
     Ok(())
 }
 
+/// The chart character for the time slice that starts at `from` and lasts `step` seconds.
 fn cell(row: &Row<'_>, from: f64, step: f64) -> char {
     let share = |serial: bool| -> f64 {
         let bars = row.bars.iter().filter(|bar| bar.serial == serial);

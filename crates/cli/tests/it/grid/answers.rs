@@ -1,4 +1,4 @@
-//! Gates and pages on histories in which it is easy to give a wrong answer.
+//! Gate verdicts and HTML reports for test histories that are easy to misjudge.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Results of other tools.
+//! `multibeam grid` on results that other tools wrote.
 
 use std::fs;
 use std::path::Path;
