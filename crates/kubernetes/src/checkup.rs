@@ -1,4 +1,6 @@
-//! Finds out which of the [`NEEDS`] of specs a cluster meets: by reading, by trials, and from the objects of a spec.
+//! Checks that a cluster has the features that specs require. [`NEEDS`] lists these requirements, and a [`Checkup`]
+//! records which are met. Some checks only read, active checks create objects, and others inspect a failed spec's
+//! objects.
 
 mod active_checks;
 mod admission;
@@ -24,19 +26,20 @@ use crate::diagnosis::probe::{INCONCLUSIVE_PROBE_ADVICE, ProbeSettings};
 use crate::diagnosis::unix_millis;
 use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 
-/// How long the API server may take to accept the deletions.
+/// How long the API server may take to accept the deletion of the objects that the checks created.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Trials that have ended. Their namespace is on its way out.
+/// The outcome of the active checks. Their namespace may still be terminating.
 #[derive(Debug)]
 pub struct FinishedCheckup {
-    /// What the trials have shown.
+    /// The results of the checks.
     pub checkup: Checkup,
     scratch: ScratchNamespace,
     poll_interval: Duration,
 }
 
-/// Makes the checks of `doctor` for a run. `release` is that of its suite. A cluster that does not answer shows nothing.
+/// Runs the read-only checks of `multibeam doctor`. `release` is the suite's Kubernetes release. Some checks are
+/// reliable only at the start of a run. The result is empty if the cluster does not respond.
 pub async fn run_read_only_checks(
     cluster: &Cluster,
     release: Option<String>,
@@ -63,7 +66,8 @@ pub async fn run_read_only_checks(
     checkup
 }
 
-/// Tries the needs that fit into `capacity` until all is known, the time is up, or `stop` is ready.
+/// Actively checks the requirements whose pods fit into `capacity`, until all have a result, the deadline passes, or
+/// `stop` completes. `overtime` may extend the deadline to confirm a suspected fault.
 pub async fn run_active_checks(
     cluster: &Cluster,
     settings: &ProbeSettings,
@@ -77,7 +81,7 @@ pub async fn run_active_checks(
     let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Checkup, settings.secret.clone());
     let outcomes = Mutex::new(CheckResults::default());
     let checks = CheckRunner::new(cluster, &scratch, settings, capacity, &outcomes);
-    // This is not given up halfway: the namespace might come into being after its deletion.
+    // Creation is never cancelled, or the namespace might appear after its deletion.
     let created = scratch.create().await;
     let work = async {
         created?;
@@ -110,13 +114,14 @@ pub async fn run_active_checks(
 }
 
 impl FinishedCheckup {
-    /// Waits until the namespace is gone. Gives its name if it is still there after this time.
+    /// Waits for the namespace to be deleted. Returns its name if it still exists after `max_wait`.
     pub async fn namespace_remaining_after(&self, max_wait: Duration) -> Option<&str> {
         (!self.scratch.wait_until_deleted(max_wait, self.poll_interval).await)
             .then_some(&self.scratch.name)
     }
 
-    /// What a diagnosis says about the trials. A fault explains what stayed untried, so that is named only without one.
+    /// Converts the results into findings. Unchecked requirements are reported only if there is no fault to explain
+    /// them.
     #[must_use]
     pub fn findings(&self, has_other_fault: bool) -> Vec<Finding> {
         let Checkup { unmet, untried, .. } = &self.checkup;

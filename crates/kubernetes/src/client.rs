@@ -1,7 +1,7 @@
 //! The client of one API server.
 //!
-//! A request of a [`Cluster`] passes through `connection`, `repeat` (retries), `session` (credentials), and `transport`
-//! (`proxy` and `tls`). If it fails, `explain` makes a [`ClusterError`] of that.
+//! A [`Cluster`]'s requests pass through `connection`, `retry`, `session` (credentials), and `transport` (`proxy` and
+//! `tls`). `explain` converts failures into a [`ClusterError`].
 
 pub(crate) mod cluster;
 mod connection;

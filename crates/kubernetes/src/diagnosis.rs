@@ -1,5 +1,5 @@
-//! Finds out whether a suite can pass. [`doctor`] only reads the cluster. [`pull`] and [`probe`] start pods, to try
-//! images and the network. [`host`] looks at this machine. All of them report [`Finding`](doctor::Finding)s.
+//! Preflight checks of whether a suite can pass. [`doctor`] only reads the cluster. [`pull`] and [`probe`] start pods
+//! to test image pulls and networking. [`host`] checks this machine. All of them report [`Finding`](doctor::Finding)s.
 
 pub mod doctor;
 pub mod host;

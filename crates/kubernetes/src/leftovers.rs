@@ -1,5 +1,6 @@
-//! Removes what suites leave in a cluster. [`cleanup`] does so during a run, after a suite process was killed, and knows
-//! the objects of that process by its [`mark`]. [`clean`] is `multibeam clean`, for what any earlier run has left.
+//! Deletes resources that suites leave behind in a cluster. [`cleanup`] does so during a run, after a suite process was
+//! killed, and identifies that process's objects by its [`mark`]. [`clean`] implements `multibeam clean`, for the
+//! leftovers of any earlier run.
 
 pub mod clean;
 pub mod cleanup;

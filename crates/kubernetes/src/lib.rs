@@ -1,23 +1,24 @@
-//! All access to a cluster under test. An [`Access`] names a kubeconfig, and gives a [`Cluster`], which the other
-//! parts take as an argument.
+//! All access to a cluster under test. An [`Access`] names a kubeconfig. Connecting with it yields a [`Cluster`], which
+//! the other modules take as an argument.
 //!
-//! | folder | job | begin with |
+//! | module | job | start with |
 //! |---|---|---|
 //! | `client` | connects as kubectl does, retries requests, and explains errors | [`Cluster`], [`kubeconfig`] |
-//! | `diagnosis`, `checkup` | find out whether a cluster and this host can run a suite | [`doctor`], [`probe`], [`pull`], [`host`] |
+//! | `diagnosis` | checks whether a cluster and this host can run a suite at all | [`doctor`], [`probe`], [`pull`], [`host`] |
+//! | `checkup` | checks the cluster features that individual specs require | [`checkup`] |
 //! | `lock` | reserves a cluster for one run | [`RunLock`] |
-//! | `leftovers` | removes what killed processes and earlier runs have left | [`cleanup`], [`clean`] |
+//! | `leftovers` | deletes resources that suites left behind | [`cleanup`] (automatic), [`clean`] (the command) |
 //! | `pods` | runs workers as pods, and manages the namespaces of all our pods | [`pods::RunPods`] |
 //! | `plugins` | runs plugins in Sonobuoy's format | [`plugins::PluginPod`] |
 //! | `observe` | reads objects, changes, and logs, to explain failures | [`snapshot`], [`inspect`], [`watch`] |
 //!
-//! Small pure functions decide ([`lock::decide`], [`cleanup::plan`], and the selection in [`kubeconfig`]),
-//! and a thin asynchronous shell around `kube` acts. What this crate never does:
+//! Decisions are made by small pure functions, such as [`lock::decide`] and [`cleanup::plan`], and applied by a thin
+//! asynchronous layer around `kube`. The crate keeps these invariants:
 //!
 //! - It never puts a secret (token, key, output of an exec plugin) in an error, a log line, or a `Debug`
 //!   output.
 //! - It never waits without a limit: every request, its retries, and every clean-up have a deadline.
-//! - It never retries a request that may have been carried out, unless it is idempotent.
+//! - It never retries a request that may have taken effect, unless it is idempotent.
 //! - It never deletes anything that may belong to a running suite process ([`cleanup`] explains how it
 //!   knows).
 

@@ -4,8 +4,8 @@
 //! [`decide`] interprets the Lease; [`RunLock`] reads, writes, and renews it. Times in the Lease are the API
 //! server's, so workers with different clocks agree.
 //!
-//! The Lease is in kube-system, where all versions of Multibeam look for it. Some clusters refuse that, and then it
-//! is in `default`. A run reads both, and needs both to be free.
+//! The Lease is in kube-system, where all versions of Multibeam look for it. If a cluster rejects it there, `default`
+//! is used instead. A run reads both namespaces, and needs both to be free.
 
 mod decide;
 mod held;

@@ -1,5 +1,5 @@
-//! Reads what goes on in a cluster, to explain failures. [`inspect`] reads single lists and logs, [`watch`] follows
-//! changes, and [`snapshot`] saves the whole cluster to files.
+//! Collects cluster data to explain failures. [`inspect`] reads individual lists and logs, [`watch`] follows changes,
+//! and [`snapshot`] saves the whole cluster to files.
 
 #[doc(hidden)]
 pub mod components;

@@ -1,8 +1,8 @@
-//! Plugins in Sonobuoy's format, as pods of the cluster under test.
+//! Runs plugins in Sonobuoy's format as pods in the cluster under test.
 //!
-//! Pure functions read a [`Definition`], make its pod, choose its nodes, and say how far a pod is. A [`PluginPod`]
-//! acts on that. Beside the plugin's containers is a sidecar with busybox, which keeps the results after they have
-//! ended. This program runs commands in it through the API server: nothing connects to this machine.
+//! Pure functions parse a [`Definition`], build its pod, choose its nodes, and interpret the pod's status.
+//! [`PluginPod`] makes the requests. A busybox sidecar holds the results after the plugin's containers exit. Multibeam
+//! execs into it through the API server, so nothing connects to this machine.
 
 mod definition;
 mod deployment;

@@ -1,10 +1,9 @@
-//! Worker pods of the cluster under test.
+//! Runs workers as pods in the cluster under test.
 //!
-//! The objects are made by pure functions ([`objects`]), and another one reads what a pod says about itself
-//! ([`state`]). [`RunPods`] creates the pods, copies the program into them, connects to them, and removes them.
+//! Pure functions build the manifests ([`objects`]) and interpret a pod's status ([`state`]). [`RunPods`] creates the
+//! pods, copies the `multibeam` binary into them, connects to them, and deletes them.
 //!
-//! All of it goes through the API server: nothing has to reach the pods in another way, and they reach nobody
-//! but the API server.
+//! All traffic goes through the API server. The pods need no other inbound or outbound connection.
 
 mod abandoned;
 mod account;
@@ -33,5 +32,5 @@ pub use objects::{RunNamespace, WorkerPod};
 
 pub use crate::compat::pods_names::*;
 
-/// What an administrator can create for users who may not do so.
+/// The manifests that an administrator applies for users who cannot create the workers' namespace and RBAC objects.
 pub const PREPARED: &str = include_str!("pods/prepared.yaml");

@@ -1,4 +1,5 @@
-//! Runs the steps of all needs side by side. A step is repeated until it passes, so a moment of trouble is no fault.
+//! Checks that a cluster meets each requirement of the specs (a [`Need`]), with API requests and scripts in pods. All
+//! checks run concurrently. Each step is retried, so a transient error does not count as a fault.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,50 +37,53 @@ const MAX_SCRIPTS: usize = 8;
 /// How many bytes of a script's output are read.
 const MAX_OUTPUT: u64 = 16 << 10;
 
-/// How much time one wrong answer counts for. The rest is the cluster being slow.
+/// A step proves a fault once it has been failing for long enough. One wrong response adds at most this much to that
+/// time, so that a slow cluster does not look faulty.
 const MAX_TIME_PER_RESPONSE: Duration = Duration::from_secs(6);
 
-/// Why a trial whose pod has no place is not made.
+/// The reason for skipping a check whose pod does not fit on its node.
 const NO_CAPACITY: &str = "nodes have no capacity for more probe pods";
 
-/// A status with the body of a success, or with the message of an error.
+/// An HTTP status, and the response body or error message.
 type StepResponse = (u16, Arc<str>);
 
 /// The last outcome of a request, and its time. It is locked while the request is in progress.
 type CachedResponse = tokio::sync::Mutex<Option<(Instant, Option<StepResponse>)>>;
 
-/// How the trials stand.
+/// The results of the checks so far.
 #[derive(Debug, Default)]
 pub(super) struct CheckResults {
-    /// By the id of the need, and by the node if it is tried on each.
+    /// Keyed by requirement id, then by node name (empty for checks without a node).
     verdicts: BTreeMap<&'static str, BTreeMap<String, StepVerdict>>,
-    /// What the dry run has shown, if it was answered.
+    /// The mutations found by the dry run, if it succeeded.
     admission: Option<Vec<UnmetNeed>>,
 }
 
-/// What the trials share.
+/// Runs the checks, and holds their shared state.
 pub(super) struct CheckRunner<'a> {
     cluster: &'a Cluster,
     scratch: &'a ScratchNamespace,
     settings: &'a ProbeSettings,
     capacity: &'a PodAllowance,
-    /// The pods that have a place, by their nodes.
+    /// The names of the pods that have reserved capacity, by node.
     pods_by_node: Mutex<BTreeMap<String, BTreeSet<String>>>,
     outcomes: &'a Mutex<CheckResults>,
-    /// Many trials make the same request, such as for the state of a pod. They share its answer.
+    /// A response cache. Many checks send the same request, such as for a pod's status.
     responses: Mutex<BTreeMap<Request, Arc<CachedResponse>>>,
     script_permits: Semaphore,
     started_at: Instant,
-    /// How long it took until the pod of the first node answered, or was given up.
+    /// The time until the first node's pod responded, or its set-up failed.
     pod_startup_time: OnceLock<Duration>,
 }
 
 impl CheckResults {
+    /// Sorts the requirements into met, unmet, and unchecked. Only proven failures count as unmet.
     pub(super) fn checkup(&self) -> Checkup {
         self.checkup_with(Certainty::Proven)
     }
 
-    /// The needs that are unmet with this certainty, without those that a healthy cluster may leave unmet.
+    /// Returns the requirements that are unmet with this certainty. Omits requirements that a healthy cluster may not
+    /// meet.
     pub(super) fn faults(&self, certainty: Certainty) -> Vec<UnmetNeed> {
         let is_fault = |need: &Need| need.fields.is_empty() && !need.only_explains;
         let mut unmet = self.checkup_with(certainty).unmet;
@@ -155,7 +159,7 @@ impl<'a> CheckRunner<'a> {
         }
     }
 
-    /// Ends when all is known.
+    /// Runs until every check has a final result.
     pub(super) async fn run(&self) -> Result<(), ClusterError> {
         let Self { cluster, scratch, settings, .. } = *self;
         let client = cluster.connection.client(RetryBudget::Short);
@@ -234,7 +238,7 @@ impl<'a> CheckRunner<'a> {
         Ok(())
     }
 
-    /// Runs steps that some needs depend on. Returns whether all have passed.
+    /// Runs the set-up steps for `needs`. Returns whether all steps passed.
     async fn set_up(
         &self,
         steps: &[Step],
@@ -273,7 +277,8 @@ impl<'a> CheckRunner<'a> {
         lock(self.outcomes).verdicts.entry(&need.id).or_default().insert(node.to_owned(), verdict);
     }
 
-    /// Returns whether all steps have passed. `record` learns why one has not; it gets `Wrong` only when that is final.
+    /// Returns whether all steps passed. `record` receives the reason for a failure, and `Failed` only once the failure
+    /// is final.
     async fn run_steps(
         &self,
         steps: &[Step],
@@ -338,7 +343,7 @@ impl<'a> CheckRunner<'a> {
         true
     }
 
-    /// Takes a place for the pod that a step binds to a node, if it does. Returns false if none is left.
+    /// Reserves capacity if the step binds a pod to a node. Returns false if the node is full.
     fn reserve_capacity(&self, step: &Step, variables: &Variables) -> bool {
         let Some((node, pod)) = step.bound_pod(variables) else { return true };
         let (max_pods, mut pods_by_node) =
@@ -347,7 +352,7 @@ impl<'a> CheckRunner<'a> {
         pods.contains(&pod) || pods.len() < max_pods as usize && pods.insert(pod)
     }
 
-    /// Makes a request, unless another trial has just made it, or has got its final answer.
+    /// Sends a request, unless the cache has a recent or final response to it.
     async fn send_cached(&self, request: Request, is_final: bool) -> Option<StepResponse> {
         let cache_entry = Arc::clone(lock(&self.responses).entry(request.clone()).or_default());
         let mut cached = cache_entry.lock().await;
@@ -405,7 +410,7 @@ impl<'a> CheckRunner<'a> {
         Some((status, text))
     }
 
-    /// Opens a watch, and answers with its first event, or with nothing if the server ends the watch before one.
+    /// Opens a watch and returns its first event. The body is empty if the server closes the watch without an event.
     async fn first_event(&self, path: &str) -> Option<StepResponse> {
         let mut body = self.cluster.connection.stream(path).await.ok()?;
         Some(match body.frame().await {

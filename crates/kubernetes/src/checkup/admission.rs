@@ -1,4 +1,4 @@
-//! Asks a cluster what admission would make of an object, and who may have changed one.
+//! Detects how admission control mutates objects, and which webhooks or policies may be responsible.
 
 use multibeam_probe::admission::{changed_fields, unmet_needs};
 use multibeam_probe::needs::UnmetNeed;
@@ -11,17 +11,18 @@ use crate::diagnosis::doctor::hook::{selector_matches, test_namespace_labels};
 use crate::leftovers::mark::SuiteMark;
 use crate::observe::inspect::mask_text;
 
-/// The most webhook configurations, and the most policies, that are read.
+/// The maximum number of webhook configurations, and of policies, to read.
 const MAX_MUTATORS: usize = 200;
 
-/// What admission would change of a pod and a ConfigMap in a namespace; `None` if it refuses them. Nothing is stored.
+/// Creates a pod and a ConfigMap in a dry run, and reports admission's mutations as unmet spec requirements. Returns
+/// `None` if a request fails.
 pub async fn detect_admission_mutations(
     cluster: &Cluster,
     namespace: &str,
     image: &str,
 ) -> Option<Vec<UnmetNeed>> {
     let metadata = json!({"name": "multibeam-dry-run"});
-    // The pod names its defaults, because only then does a new value show.
+    // Defaults are set explicitly, because a changed value cannot be detected otherwise.
     let container = json!({
         "name": "main", "image": image, "imagePullPolicy": "IfNotPresent", "terminationMessagePolicy": "File"});
     let pod = json!({"metadata": metadata, "spec": {
@@ -44,7 +45,8 @@ pub async fn detect_admission_mutations(
     Some(mutations)
 }
 
-/// Adds to the proof of each change who can have made it. The API server says that only in its audit log.
+/// Appends the webhooks or policies that may have caused each mutation to its proof. The API server names the actual
+/// cause only in its audit log.
 pub async fn attribute_mutations(cluster: &Cluster, mutations: &mut [UnmetNeed]) {
     let is_mutation = |unmet: &UnmetNeed| unmet.need().is_some_and(|need| !need.fields.is_empty());
     if !mutations.iter().any(is_mutation) {
@@ -57,7 +59,7 @@ pub async fn attribute_mutations(cluster: &Cluster, mutations: &mut [UnmetNeed])
         let _ = read::list_untyped(cluster, &path, MAX_MUTATORS, keep).await;
     }
     for unmet in mutations.iter_mut().filter(|unmet| is_mutation(unmet)) {
-        // A policy has in its source what it adds.
+        // The source code of a policy contains the names of the items that the policy adds, such as labels.
         let has_name =
             |source: &str| unmet.names.iter().any(|name| !name.is_empty() && source.contains(name));
         if let Some((name, _)) = mutators.iter().find(|(_, source)| has_name(source)) {
@@ -69,7 +71,8 @@ pub async fn attribute_mutations(cluster: &Cluster, mutations: &mut [UnmetNeed])
     }
 }
 
-/// The webhooks in a configuration, or the policy, that may change the pods of specs: each name with its source.
+/// Returns the name and source of each webhook or policy in `object` that may mutate the pods of specs. A webhook's
+/// source is empty.
 fn mutators_in(object: &Value) -> Vec<(String, String)> {
     let mut managers = json_items(&object["metadata"]["managedFields"]).iter();
     if managers.any(|entry| SuiteMark::of_manager(json_str(&entry["manager"])).is_some()) {

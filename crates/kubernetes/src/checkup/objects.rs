@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::client::{Cluster, RetryBudget, read, server_now};
 
-/// The most objects of each kind.
+/// The maximum number of objects to read per kind.
 const MAX_OBJECTS: usize = 20;
 
 /// The kinds that have a controller, or that restrict others: the path of the group, the plural, and the kind.
@@ -27,7 +27,7 @@ const KINDS: [[&str; 3]; 14] = [
     ["apis/networking.k8s.io/v1", "networkpolicies", "NetworkPolicy"],
 ];
 
-/// A namespace and the objects in it that can be read. They still have their secrets.
+/// Reads a namespace and the readable objects in it. Secrets are not redacted.
 pub async fn read_namespace_objects(cluster: &Cluster, namespace: &str) -> Vec<Value> {
     let list = |[group, plural, kind]: [&'static str; 3]| async move {
         let (path, mut objects) = (format!("/{group}/namespaces/{namespace}/{plural}"), Vec::new());
@@ -47,7 +47,7 @@ pub async fn read_namespace_objects(cluster: &Cluster, namespace: &str) -> Vec<V
     namespace_object.into_iter().chain(lists.into_iter().flatten()).collect()
 }
 
-/// The time so many seconds ago by the API server's clock, as objects write it.
+/// The RFC 3339 timestamp of `seconds` ago, by the API server's clock.
 pub async fn timestamp_seconds_ago(cluster: &Cluster, seconds: i64) -> String {
     let response = cluster.connection.get("/version", RetryBudget::None).await;
     let now = response.map_or_else(|_| Timestamp::now(), |response| server_now(&response.headers));

@@ -29,13 +29,13 @@ pub struct Cluster {
     pub(crate) connection: Arc<Connection>,
 }
 
-/// What identifies a cluster.
+/// The UID, version, and platform of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Identity {
     /// UID of the namespace kube-system. It never changes, whatever the cluster's address. Two names with the
     /// same UID are one cluster.
     pub uid: String,
-    /// What `/version` says, such as `v1.36.2`.
+    /// The version reported by `/version`, such as `v1.36.2`.
     pub git_version: String,
     /// Operating system and architecture of the API server, such as `linux/amd64`.
     pub platform: String,
@@ -48,7 +48,7 @@ impl Identity {
     }
 }
 
-/// The answer to `/version`. The type of the client library lacks the emulated release.
+/// The response of `/version`. The client library's type lacks the emulated version.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(crate) struct VersionInfo {
@@ -79,12 +79,12 @@ pub enum Readiness {
     },
     /// The server answers, but does not accept the credentials. Retrying does not help.
     Denied {
-        /// The reason and what to do, for people.
+        /// A human-readable reason, with advice.
         reason: String,
     },
     /// The server does not answer.
     Unreachable {
-        /// The reason, for people.
+        /// A human-readable reason.
         reason: String,
     },
 }
@@ -129,10 +129,10 @@ impl Cluster {
         Ok(self.identify_with_version().await?.0)
     }
 
-    /// Like [`Self::identify`], with the whole version.
+    /// Like [`Self::identify`], but also returns the parsed version.
     ///
     /// # Errors
-    /// The same.
+    /// As for [`Self::identify`].
     #[doc(hidden)]
     pub async fn identify_with_version(&self) -> Result<(Identity, ClusterVersion), ClusterError> {
         let namespaces: Api<Namespace> = Api::all(self.connection.client(RetryBudget::Full));
@@ -155,7 +155,7 @@ impl Cluster {
                 Err(error) if error.is_not_found() => {
                     return Err(not_kubernetes("it has no namespace kube-system"));
                 }
-                // The suite does not need this right. The address tells clusters apart too, unless one has several.
+                // The suite does not need to read kube-system, so fall back to the server URL as the cluster's UID.
                 Err(error) if error.is_refusal() => {
                     return Ok((identity(self.server().to_owned()), version));
                 }
@@ -199,28 +199,28 @@ impl Cluster {
         self.connection.sessions.write_suite_kubeconfig(dir).await
     }
 
-    /// The tokens, passwords, and keys of its kubeconfig, with those that were renewed lately.
+    /// The tokens, passwords, and keys of the kubeconfig, including recently renewed ones.
     #[doc(hidden)]
     #[must_use]
     pub fn secrets(&self) -> Vec<String> {
         self.connection.sessions.secrets()
     }
 
-    /// How its credentials have been replaced so far.
+    /// The renewal history of the credentials.
     #[doc(hidden)]
     #[must_use]
     pub fn credential_replacements(&self) -> CredentialReplacements {
         self.connection.sessions.credential_replacements()
     }
 
-    /// Waits until its exec plugin waits for the user to log in. All requests then wait as well.
+    /// Completes once the exec plugin is blocked on an interactive login, which also blocks all requests.
     #[doc(hidden)]
     pub async fn wait_until_blocked_on_login(&self) {
-        // The sender is here, so this cannot fail.
+        // `self` owns the sender, so this cannot fail.
         let _ = self.connection.info.awaits_login.subscribe().wait_for(|awaits| *awaits).await;
     }
 
-    /// What the user can do if it refuses the credentials.
+    /// Advice for the user if the cluster rejects the credentials.
     #[doc(hidden)]
     #[must_use]
     pub fn login_advice(&self) -> String {
@@ -231,7 +231,7 @@ impl Cluster {
     /// longer: a plugin that is stopped halfway never returns any.
     pub async fn ready(&self, deadline: Duration) -> Readiness {
         match self.probe("/readyz", deadline).await {
-            // Some clusters do not let everybody read `/readyz`. Then any answer is good enough.
+            // Some clusters restrict access to `/readyz`. Fall back to `/version`.
             Ok(Readiness::NotReady { status: 403 | 404, .. }) => {
                 self.probe("/version", deadline).await.unwrap_or_else(readiness_from_error)
             }
@@ -240,7 +240,8 @@ impl Cluster {
         }
     }
 
-    /// Like [`Self::ready`], but also asks for something that needs a login. A proxy may let anybody check the health.
+    /// Like [`Self::ready`], but also sends a request that needs authentication, because a proxy may allow anonymous
+    /// health checks.
     #[doc(hidden)]
     pub async fn authenticated_readiness(&self, deadline: Duration) -> Readiness {
         match self.ready(deadline).await {

@@ -1,4 +1,4 @@
-//! The connection to one API server: limits every request, retries it, and explains its errors.
+//! The connection to one API server. Adds timeouts, retries, and readable errors to every request.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ impl Connection {
         Ok(Self { info, sessions: Arc::new(sessions), timeouts })
     }
 
-    /// A client that retries failed requests for as long as `retry_budget` says.
+    /// A client that retries failed requests within `retry_budget`.
     pub(crate) fn client(&self, retry_budget: RetryBudget) -> Client {
         let (sessions, request_timeout) = (Arc::clone(&self.sessions), self.timeouts.request);
         let service = service_fn(move |request: Request<Body>| {
@@ -66,7 +66,8 @@ impl Connection {
         Client::new(service, "default")
     }
 
-    /// Explains the error of a request. `operation` is an infinitive without `to`.
+    /// Awaits a request, and converts its error into a [`ClusterError`]. `operation` is a verb phrase, such as
+    /// `read /version`.
     pub(crate) async fn with_context<T>(
         &self,
         operation: &str,
@@ -75,7 +76,7 @@ impl Connection {
         request.await.map_err(|error| self.info.explain(operation, error))
     }
 
-    /// Deletes an object if it exists, and does not wait until it is gone.
+    /// Deletes an object if it exists, without waiting for the deletion to finish.
     pub(crate) async fn delete<K>(&self, api: &Api<K>, name: &str) -> Result<(), ClusterError>
     where
         K: Clone + Debug + DeserializeOwned,
@@ -96,7 +97,7 @@ impl Connection {
         self.get_within(path, retry_budget, self.timeouts.request).await
     }
 
-    /// Reads the JSON in the answer to an `operation`. Any status but 200 is an error.
+    /// Parses the JSON response to `operation`. Any status but 200 is an error.
     pub(crate) fn parse<T: DeserializeOwned>(
         &self,
         operation: &str,
@@ -113,7 +114,7 @@ impl Connection {
             .map_err(|error| self.info.explain(operation, kube::Error::SerdeError(error)))
     }
 
-    /// Sends a GET request once, for an answer that may be long or never end. An error status is an error.
+    /// Sends a GET request without retries, and streams the response body. Fails on an error status.
     pub(crate) async fn stream(&self, path: &str) -> Result<Incoming, ClusterError> {
         let response =
             async { self.sessions.send_streaming(Request::get(path).body(Bytes::new())?).await };
@@ -131,7 +132,7 @@ impl Connection {
         ))
     }
 
-    /// Explains why the answer of [`Connection::stream`] did not arrive.
+    /// Converts a transport error of [`Connection::stream`] into a [`ClusterError`].
     pub(crate) fn stream_error(&self, path: &str, error: BoxError) -> ClusterError {
         self.info.explain(&describe_get(path), kube::Error::Service(error))
     }
@@ -147,7 +148,7 @@ impl Connection {
         self.execute(&format!("get {path}"), request, retry_budget).await
     }
 
-    /// Sends a request with a JSON body once. Any status is an answer.
+    /// Sends a request with a JSON body, without retries. Returns `Ok` for any status.
     pub(crate) async fn send(
         &self,
         method: &str,
@@ -184,7 +185,7 @@ impl Connection {
     }
 }
 
-/// The operation of a GET request, without its query.
+/// Describes a GET request for error messages, without its query.
 fn describe_get(path: &str) -> String {
     format!("get {}", path.split('?').next().unwrap_or(path))
 }

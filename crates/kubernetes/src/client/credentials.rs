@@ -26,7 +26,7 @@ use super::transport::basic_auth_header;
 /// How often token files are read again. A kubelet renews them long before they expire.
 const TOKEN_FILE_INTERVAL: SignedDuration = SignedDuration::from_secs(50);
 
-/// What is sent to the API server.
+/// The authorization header and client certificate that are sent to the API server.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub(crate) struct Credentials {
     pub(crate) authorization: Option<HeaderValue>,
@@ -35,9 +35,9 @@ pub(crate) struct Credentials {
     pub(crate) renew_at: Option<Timestamp>,
     /// Whether the credentials may still be used if their renewal fails.
     pub(crate) usable_if_renewal_fails: bool,
-    /// Whether they are from an exec plugin, which other clients ask again after a refusal.
+    /// Whether an exec plugin provided the credentials. If so, clients such as kubectl can renew them on their own.
     pub(crate) is_from_plugin: bool,
-    /// Whether the user had to log in for them.
+    /// Whether the credentials required an interactive login.
     pub(crate) needed_login: bool,
 }
 
@@ -77,7 +77,7 @@ pub(crate) struct CredentialSource<'a> {
     /// How long an exec plugin or an identity provider may take.
     pub(crate) timeout: Duration,
     pub(crate) oidc_tokens: &'a OidcTokenCache,
-    /// Is true while an exec plugin waits for its user.
+    /// True while an exec plugin waits for the user to log in.
     pub(crate) awaits_login: &'a watch::Sender<bool>,
 }
 
@@ -111,7 +111,7 @@ impl CredentialSource<'_> {
         let file = auth.token_file.as_deref().filter(|file| !file.is_empty());
         let mut credentials = Credentials { identity, ..Credentials::default() };
         if let Some(file) = file {
-            // The file is newer than a token in the kubeconfig.
+            // Prefer the token file, which is more up to date than a token in the kubeconfig.
             let read = match input::read_text(file) {
                 Ok(text) if text.trim().is_empty() => Err(std::io::Error::other("it is empty")),
                 read => read.map(|text| text.trim().to_owned()),
@@ -212,7 +212,7 @@ impl CredentialSource<'_> {
         Ok(header)
     }
 
-    /// The error for credentials that cannot be used. `detail` must have none of their data.
+    /// The error for credentials that cannot be used. `detail` must not contain secrets.
     pub(crate) fn unusable_error(&self, detail: impl ToString) -> ClusterError {
         ClusterError::Credentials { cluster: self.cluster.to_owned(), detail: detail.to_string() }
     }

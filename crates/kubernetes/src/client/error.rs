@@ -1,4 +1,4 @@
-//! What can go wrong between a worker and its cluster, and what the user can do about it.
+//! Errors from loading a kubeconfig and from requests to the API server, with hints for the user.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use jiff::Timestamp;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClusterError {
-    /// No kubeconfig was named, and none is at the usual places.
+    /// No kubeconfig was specified, and none exists at the default paths.
     #[error(
         "cluster `{cluster}`: no kubeconfig found, searched {}, expected a kubeconfig (hint: name one with `kubeconfig` or --kubeconfig, or set KUBECONFIG)",
         format_paths(.looked_at)
@@ -43,9 +43,9 @@ pub enum ClusterError {
         cluster: String,
         /// The file.
         path: PathBuf,
-        /// Line of the mistake, from 1, where known.
+        /// The 1-based line of the error, if known.
         line: Option<u64>,
-        /// Column of the mistake, from 1, where known.
+        /// The 1-based column of the error, if known.
         column: Option<u64>,
     },
     /// The named context is not in the kubeconfig.
@@ -55,9 +55,9 @@ pub enum ClusterError {
         cluster: String,
         /// The kubeconfig files.
         files: Vec<PathBuf>,
-        /// What was asked for.
+        /// The requested context.
         context: String,
-        /// The contexts there are.
+        /// The available contexts.
         known: Vec<String>,
     },
     /// No context was named and the kubeconfig has no current one.
@@ -67,7 +67,7 @@ pub enum ClusterError {
         cluster: String,
         /// The kubeconfig files.
         files: Vec<PathBuf>,
-        /// The contexts there are.
+        /// The available contexts.
         known: Vec<String>,
     },
     /// The context names an entry that is missing or incomplete.
@@ -77,7 +77,7 @@ pub enum ClusterError {
         cluster: String,
         /// The context.
         context: String,
-        /// What is missing.
+        /// Describes the missing entry.
         missing: String,
     },
     /// A certificate, key, or token named by the kubeconfig cannot be used.
@@ -85,7 +85,7 @@ pub enum ClusterError {
     Credentials {
         /// Name of the cluster.
         cluster: String,
-        /// What is wrong, without any of the data.
+        /// Describes the problem, without quoting the credentials.
         detail: String,
     },
     /// The exec plugin that provides the credentials failed.
@@ -97,7 +97,7 @@ pub enum ClusterError {
         command: String,
         /// How it failed.
         reason: String,
-        /// The end of what it wrote to standard error, without secrets.
+        /// The tail of the plugin's standard error, redacted.
         stderr: String,
     },
     /// The client certificate has expired, and the API server refused it.
@@ -107,7 +107,7 @@ pub enum ClusterError {
     ExpiredCertificate {
         /// Name of the cluster.
         cluster: String,
-        /// Its `notAfter`.
+        /// The certificate's `notAfter`.
         expired_at: Timestamp,
     },
     /// The API server does not accept the credentials (401).
@@ -127,7 +127,7 @@ pub enum ClusterError {
     Forbidden {
         /// Name of the cluster.
         cluster: String,
-        /// What was tried.
+        /// The attempted operation.
         operation: String,
         /// The server's message.
         message: String,
@@ -151,9 +151,9 @@ pub enum ClusterError {
     NotKubernetes {
         /// Name of the cluster.
         cluster: String,
-        /// URL that was asked.
+        /// URL of the server.
         server: String,
-        /// What is wrong with the answer.
+        /// Describes the unexpected response.
         detail: String,
     },
     /// The API server refused an operation for another reason.
@@ -163,7 +163,7 @@ pub enum ClusterError {
     Api {
         /// Name of the cluster.
         cluster: String,
-        /// What was tried.
+        /// The attempted operation.
         operation: String,
         /// HTTP status.
         status: u16,
@@ -186,15 +186,14 @@ pub enum ClusterError {
 }
 
 impl ClusterError {
-    /// Whether the user's rights or an admission policy forbid a request. Policies choose among several statuses.
+    /// Whether RBAC or an admission policy rejected the request. Policies may respond with 400, 403, or 422.
     #[doc(hidden)]
     #[must_use]
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Api { status: 400 | 422, .. })
     }
 
-    /// Whether the cause may go away by itself, so that a retry makes sense. Wrong input and refused
-    /// credentials do not.
+    /// Whether a retry may succeed. False for invalid input and rejected credentials.
     pub fn is_transient(&self) -> bool {
         match self {
             Self::Unreachable { obstacle, .. } => obstacle.is_transient(),
@@ -203,7 +202,7 @@ impl ClusterError {
         }
     }
 
-    /// Whether the context is wrong in a kubeconfig that can be read.
+    /// Whether the kubeconfig is readable, but the context is unknown or incomplete.
     pub fn is_of_context(&self) -> bool {
         matches!(self, Self::UnknownContext { .. } | Self::IncompleteContext { .. })
     }
@@ -213,7 +212,7 @@ impl ClusterError {
         matches!(self, Self::Unreachable { .. })
     }
 
-    /// A copy of an error of the source of credentials; `None` for other errors.
+    /// Clones a `Credentials` or `ExecPlugin` error. Returns `None` for other variants.
     pub(crate) fn clone_credentials_error(&self) -> Option<Self> {
         match self {
             Self::Credentials { cluster, detail } => {
@@ -254,7 +253,7 @@ pub enum Obstacle {
         "the host name cannot be resolved (hint: check `server` in the kubeconfig and the DNS of this host)"
     )]
     Dns,
-    /// Nothing listens there.
+    /// The connection was refused.
     #[error("connection refused (hint: is the API server running, and is the port right?)")]
     Refused,
     /// No answer in time.
@@ -340,12 +339,12 @@ fn format_stderr(stderr: &str) -> String {
     if stderr.is_empty() { String::new() } else { format!(", it said: {stderr}") }
 }
 
-/// How often a request was sent before it was given up.
+/// How often a failed request was sent, and over what period.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Tries {
-    /// The number of tries; 0 and 1 mean that the request was not repeated.
+    /// The number of attempts; 0 and 1 mean that the request was not retried.
     pub count: u32,
-    /// The time that all tries took together.
+    /// The total duration of all attempts.
     pub over: Duration,
 }
 

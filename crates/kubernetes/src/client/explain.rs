@@ -17,12 +17,12 @@ use tower::BoxError;
 use super::error::{ClusterError, Obstacle, Tries};
 use super::redact::redact;
 
-/// What is known about a cluster when one of its requests fails.
+/// Details of a connection that its error messages need.
 pub(crate) struct ConnectionInfo {
     pub(crate) cluster: String,
     pub(crate) server: String,
     connect_timeout: Duration,
-    /// Is true while its exec plugin waits for its user.
+    /// True while the exec plugin waits for the user to log in.
     pub(crate) awaits_login: watch::Sender<bool>,
     /// `notAfter` of the client certificate in use, if there is one that can be read.
     certificate_not_after: Mutex<Option<Timestamp>>,
@@ -39,12 +39,11 @@ impl ConnectionInfo {
         }
     }
 
-    /// Sets when the client certificate in use expires.
     pub(crate) fn set_certificate_expiry(&self, not_after: Option<Timestamp>) {
         *self.certificate_not_after.lock().unwrap_or_else(PoisonError::into_inner) = not_after;
     }
 
-    /// Explains why `operation` (an infinitive without `to`) failed.
+    /// Explains why `operation`, a verb phrase such as `list pods`, failed.
     pub(crate) fn explain(&self, operation: &str, error: kube::Error) -> ClusterError {
         match error {
             kube::Error::Api(status) => {
@@ -175,7 +174,7 @@ impl ConnectionInfo {
                 | CertificateError::ExpiredContext { .. }
                 | CertificateError::NotValidYet
                 | CertificateError::NotValidYetContext { .. } => Obstacle::ServerCertificateExpired,
-                // The authority has the right name but another key.
+                // The CA has the right name but a different key.
                 CertificateError::BadSignature => Obstacle::UnknownAuthority,
                 CertificateError::Other(other)
                     if other.to_string().contains("CaUsedAsEndEntity") =>
@@ -198,8 +197,8 @@ impl ConnectionInfo {
     }
 }
 
-/// Calls `predicate` with `error` and all its causes until it returns true. `source()` of an `io::Error` skips the
-/// error that it wraps, so that one is visited as well.
+/// Whether `predicate` holds for `error` or any of its causes. `source()` of an `io::Error` skips the wrapped error, so
+/// that is visited explicitly.
 fn any_cause(
     error: &(dyn Error + 'static),
     predicate: &mut dyn FnMut(&(dyn Error + 'static)) -> bool,
@@ -213,13 +212,13 @@ fn any_cause(
     predicate(error) || error.source().is_some_and(|source| any_cause(source, predicate))
 }
 
-/// The message of an error without the cluster's name, with which every message begins.
+/// The error's message without the leading cluster name.
 pub(crate) fn message_without_cluster(error: &ClusterError) -> String {
     let text = error.to_string();
     text.split_once("`: ").map_or(text.as_str(), |(_, rest)| rest).to_owned()
 }
 
-/// The message in an error response: the one of a Kubernetes `Status`, or the plain text of another server.
+/// Extracts the message of a Kubernetes `Status`. Any other body is returned as text.
 pub(crate) fn status_message(body: &[u8]) -> String {
     #[derive(Deserialize)]
     struct Status {
@@ -234,8 +233,7 @@ pub(crate) fn is_tls_error(error: &(dyn Error + 'static)) -> bool {
     any_cause(error, &mut |cause| cause.is::<rustls::Error>())
 }
 
-/// Whether the same request will fail again for the same reason: the TLS handshake fails, or an explained
-/// error is not transient.
+/// Whether a retry is pointless, because the cause is a TLS error or a [`ClusterError`] that is not transient.
 pub(crate) fn is_permanent_error(error: &(dyn Error + 'static)) -> bool {
     any_cause(error, &mut |cause| {
         let explained = cause.downcast_ref::<ClusterError>();
@@ -251,7 +249,7 @@ pub(crate) fn short_cause(error: &(dyn Error + 'static)) -> String {
     }
 }
 
-/// `https://user:password@host` is a legal, if odd, `server`.
+/// Removes the credentials from a URL. A kubeconfig's `server` may have the form `https://user:password@host`.
 fn without_password(server: &str) -> String {
     match server.split_once("://") {
         Some((scheme, rest)) => {
@@ -269,7 +267,7 @@ pub(crate) struct RetriesExhausted {
     pub(crate) last: LastFailure,
 }
 
-/// The result of the last try.
+/// The result of the last attempt.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LastFailure {
     #[error("the answer is {status}")]

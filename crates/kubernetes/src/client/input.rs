@@ -1,4 +1,4 @@
-//! Reads kubeconfigs and the files that they name, with limits.
+//! Reads kubeconfigs and the files that they reference, with size and time limits.
 
 use std::fs::{self, File};
 use std::io;
@@ -9,7 +9,7 @@ use std::time::Duration;
 /// The largest kubeconfig, or file that it names. A context with its certificates has about 6 KB.
 const MAX_FILE_BYTES: u64 = 16 << 20;
 
-/// The most that an exec plugin may print, or an identity provider may answer.
+/// The size limit for an exec plugin's output and an identity provider's response.
 pub(crate) const MAX_RESPONSE_BYTES: usize = 1 << 20;
 
 /// How long a pipe or a device may take to deliver its content.
@@ -24,7 +24,7 @@ pub(crate) fn read(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
     if fs::metadata(&path)?.is_file() {
         return read_at_most(&path);
     }
-    // Even opening a pipe can wait for ever. Then the thread stays until the program ends.
+    // Even opening a pipe can block forever. The thread then leaks until the process exits.
     let (sender, receiver) = mpsc::channel();
     std::thread::Builder::new().spawn(move || sender.send(read_at_most(&path)))?;
     receiver.recv_timeout(PIPE_TIMEOUT).unwrap_or_else(|_| {

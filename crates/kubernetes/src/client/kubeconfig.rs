@@ -14,18 +14,18 @@ pub use private::write_private;
 use super::error::ClusterError;
 use super::input;
 
-/// Where the credentials of a cluster are.
+/// The kubeconfig and context with which to connect to a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Access {
     /// The cluster's name in the run file; every error names it.
     pub cluster: String,
     /// The kubeconfig. None: the files of `KUBECONFIG`, else `~/.kube/config`, as kubectl does.
     pub kubeconfig: Option<PathBuf>,
-    /// The context in it. None: its current one.
+    /// The context to use. None: the kubeconfig's current context.
     pub context: Option<String>,
 }
 
-/// Where a context leads, as far as the kubeconfig shows. If two are equal, they are the same cluster.
+/// The API server endpoint of a context. Equal endpoints are the same cluster.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Server {
     url: String,
@@ -41,7 +41,7 @@ impl fmt::Display for Server {
     }
 }
 
-/// What a kubeconfig says about a context.
+/// A resolved kubeconfig context.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// The files that were read, with absolute paths. There may be several only if none was named.
@@ -62,7 +62,7 @@ pub(crate) struct SelectedContext {
     pub(crate) kubeconfig: Kubeconfig,
     pub(crate) context: String,
     pub(crate) server: String,
-    /// Where it was read from.
+    /// The kubeconfig files that were read.
     pub(crate) files: Vec<PathBuf>,
 }
 
@@ -90,7 +90,7 @@ impl From<&ClusterSpec> for Access {
 }
 
 impl Access {
-    /// Reads the kubeconfig and reduces it to the wanted context.
+    /// Reads the kubeconfig and reduces it to the selected context.
     pub(crate) fn load_context(&self) -> Result<SelectedContext, ClusterError> {
         let (kubeconfig, files) = self.read()?;
         self.reduce_to_context(kubeconfig, files)
@@ -112,8 +112,8 @@ impl Access {
         let mut merged: Option<Kubeconfig> = None;
         let mut files = Vec::new();
         for path in candidates {
-            // Relative entries are resolved against the file's folder, which must not be relative
-            // itself: the suite processes run elsewhere.
+            // Relative entries are resolved against the file's directory. It must be absolute, because the suite
+            // processes have a different working directory.
             let path = std::path::absolute(path).unwrap_or_else(|_| path.clone());
             let mut kubeconfig = match read_file(&path) {
                 Ok(kubeconfig) => kubeconfig,
@@ -125,7 +125,7 @@ impl Access {
                 Err(error) => return Err(self.load_error(path, error)),
             };
             files.push(path.clone());
-            // `kubectl config unset current-context` leaves an empty one. Then that of the next file counts.
+            // `kubectl config unset current-context` leaves an empty string, and the next file's value then applies.
             kubeconfig.current_context.take_if(|name| name.is_empty());
             merged = Some(match merged {
                 None => kubeconfig,
@@ -232,7 +232,7 @@ pub fn look_up(access: &Access) -> Result<Entry, ClusterError> {
     })
 }
 
-/// Like [`look_up`], but only for the API server.
+/// Validates the context like [`look_up`], and returns only its API server.
 ///
 /// # Errors
 /// As [`look_up`].

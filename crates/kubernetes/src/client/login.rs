@@ -1,19 +1,20 @@
-//! How the credentials of a cluster were replaced, and how its user logs in again.
+//! Tracks replacements of a cluster's credentials, and advises the user how to log in again.
 
 use std::path::Path;
 
 use super::kubeconfig::SelectedContext;
 
-/// The login of a connection at one time.
+/// A snapshot of a connection's credential replacements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CredentialReplacements {
-    /// How often credentials that did not work any more were replaced. A renewal in time does not count.
+    /// How often credentials were replaced after they had stopped working. Timely renewals are not counted.
     pub replacements: u32,
-    /// Whether the last replacement came from an exec plugin without the user's help. Other clients can then do the same.
+    /// Whether an exec plugin provided the last replacement without an interactive login. If so, other clients can also
+    /// renew their credentials unattended.
     pub is_automatic: bool,
 }
 
-/// What the user can do about refused credentials.
+/// Advice for the user when the credentials are rejected.
 pub(super) fn login_advice(selected: &SelectedContext) -> String {
     let user = selected.user();
     let command = user.exec.and_then(|exec| exec.command).unwrap_or_default();

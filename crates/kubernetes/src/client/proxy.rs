@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use http::Uri;
 
-/// What is wrong with the URL of a proxy. No message has its password.
+/// A proxy URL is invalid. No message contains its password.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ProxyError {
     #[error("its URL is invalid")]
@@ -14,7 +14,7 @@ pub(crate) enum ProxyError {
     Scheme(String),
 }
 
-/// The proxy for `server`: its `proxy_url` in the kubeconfig (`proxy-url`), or else the one in the environment.
+/// The proxy for `server`: the kubeconfig's `proxy-url` if set, or else the one in the environment.
 pub(crate) fn choose(proxy_url: Option<&str>, server: &Uri) -> Result<Option<Uri>, ProxyError> {
     match proxy_url.map(str::trim).filter(|url| !url.is_empty()) {
         Some(url) => parse_proxy_url(url).map(Some),

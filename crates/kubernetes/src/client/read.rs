@@ -1,4 +1,4 @@
-//! Reading whole collections, page by page, so that those of large clusters fit into memory and time.
+//! Paginated list requests, which bound memory use and request time on large clusters.
 
 use std::fmt::Debug;
 
@@ -14,8 +14,7 @@ use super::retry::RetryBudget;
 /// How many objects one response may have.
 const PAGE_SIZE: u32 = 500;
 
-/// Reads all objects that `params` select, and keeps what `convert` makes of each. `resource` is their name in
-/// errors.
+/// Lists the objects that `params` select, and maps each with `convert`. `resource` names them in errors.
 ///
 /// # Errors
 /// If one of the pages cannot be read.
@@ -42,7 +41,7 @@ where
     }
 }
 
-/// Reads all objects of a kind in the whole cluster, and keeps what `convert` makes of each. `resource` is their name in errors.
+/// Lists all objects of a kind in the cluster, and maps each with `convert`. `resource` names them in errors.
 pub(crate) async fn list_all<K, T>(
     cluster: &Cluster,
     resource: &str,
@@ -56,7 +55,7 @@ where
     list_mapped(cluster, resource, &api, ListParams::default(), convert).await
 }
 
-/// Reads the first `limit` objects of the collection at `path`, of any kind, and returns the version of the list.
+/// Passes up to `limit` objects of the collection at `path` to `visit` as JSON. Returns the list's `resourceVersion`.
 ///
 /// # Errors
 /// If one of the pages cannot be read.

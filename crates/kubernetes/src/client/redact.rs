@@ -1,4 +1,4 @@
-//! Makes text of other programs fit to be shown: no secrets, no control characters, a limited length.
+//! Sanitizes the output of other programs for display: removes secrets and control characters, and limits the length.
 
 use multibeam_model::secrets::internal::mask_error;
 

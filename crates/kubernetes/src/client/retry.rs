@@ -1,8 +1,7 @@
-//! Which requests are retried, and for how long.
+//! The retry policy for requests to the API server.
 //!
-//! Kubernetes' own clients retry when the server says when to come back, and retry reads when a connection
-//! breaks. This module retries after every temporary problem. But it sends a request that may have been
-//! carried out again only if it is idempotent.
+//! Kubernetes' own clients honor `Retry-After`, and retry reads when a connection breaks. This module retries after
+//! every transient failure. However, a request that may have taken effect is retried only if it is idempotent.
 
 use std::time::Duration;
 
@@ -25,9 +24,9 @@ const MAX_BACKOFF: Duration = Duration::from_secs(5);
 /// How long temporary problems are retried.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RetryBudget {
-    /// Not at all: the caller wants to know how the server is now.
+    /// No retries: the caller needs the server's current state.
     None,
-    /// For a moment: somebody is waiting, or the caller tries again anyway.
+    /// Briefly: a user is waiting, or the caller retries anyway.
     Short,
     /// As long as a server takes to restart.
     Full,
@@ -40,7 +39,6 @@ const MAX_RETRY_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 #[derive(Debug)]
 pub(crate) struct SendError(pub(crate) BoxError);
 
-/// The result of one try.
 pub(crate) type AttemptResult = Result<Response<Bytes>, SendError>;
 
 /// A problem that may be temporary.
@@ -48,9 +46,9 @@ pub(crate) type AttemptResult = Result<Response<Bytes>, SendError>;
 enum TransientFailure {
     /// The server did not get the request.
     NotDelivered,
-    /// The server did not carry out the request, or says when to send it again.
+    /// The server did not process the request, or sent `Retry-After`.
     Busy,
-    /// The request may have been carried out.
+    /// The request may have taken effect.
     MaybeApplied,
 }
 
@@ -58,16 +56,16 @@ enum TransientFailure {
 #[derive(Clone)]
 pub(crate) struct RetryPolicy {
     started_at: Instant,
-    /// The limit for a server that can be reached and is busy.
+    /// How long to keep retrying if the server is reachable but busy.
     busy_limit: Duration,
-    /// The limit for everything else.
+    /// How long to keep retrying after other transient failures.
     default_limit: Duration,
     tries: u32,
     backoff: ExponentialBackoff,
 }
 
 impl RetryPolicy {
-    /// Begins the tries of a request. `request_timeout` is how long each may take.
+    /// Creates the policy for one request. `request_timeout` limits each attempt.
     pub(crate) fn new(retry_budget: RetryBudget, request_timeout: Duration) -> Self {
         let (busy_limit, default_limit) = match retry_budget {
             RetryBudget::None => (Duration::ZERO, Duration::ZERO),
@@ -81,7 +79,7 @@ impl RetryPolicy {
         Self { started_at: Instant::now(), busy_limit, default_limit, tries: 0, backoff }
     }
 
-    /// Adds to the last result how often it was tried.
+    /// Wraps the last result in [`RetriesExhausted`] if the request was retried.
     fn give_up(&self, outcome: &mut AttemptResult) {
         if self.tries < 2 {
             return;
@@ -135,14 +133,14 @@ impl Policy<Request<Bytes>, Response<Bytes>, SendError> for RetryPolicy {
     }
 }
 
-/// The problem in a result, if it has one that may be temporary.
+/// Returns `None` for a success or a permanent failure.
 fn classify_failure(outcome: &AttemptResult) -> Option<TransientFailure> {
     match outcome {
         Ok(response) => match response.status() {
             StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE => {
                 Some(TransientFailure::Busy)
             }
-            // Kubernetes' own clients send every request again then.
+            // Kubernetes' own clients retry any method in this case.
             status if status.is_server_error() && response.headers().contains_key(RETRY_AFTER) => {
                 Some(TransientFailure::Busy)
             }
@@ -165,7 +163,7 @@ fn classify_failure(outcome: &AttemptResult) -> Option<TransientFailure> {
     }
 }
 
-/// Whether a request can be sent twice without harm. All patches here are merge patches, which can.
+/// Whether a request can be sent twice without harm. This crate sends only merge patches, which are idempotent.
 fn is_idempotent(method: &Method) -> bool {
     method.is_idempotent() || method == Method::PATCH
 }

@@ -1,4 +1,5 @@
-//! Requests with credentials, which are renewed before they expire and when the server refuses them.
+//! Authenticates requests to the API server, and renews credentials when they expire or are rejected. A *session* is an
+//! HTTP client with one set of credentials.
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,8 +29,7 @@ use super::proxy;
 use super::tls::{self, ServerTrust};
 use super::transport::{self, ConnectOptions, HttpClient};
 
-/// How long to wait before getting new credentials again when that has failed, or new ones were refused: a plugin may
-/// open a browser.
+/// The pause after a renewal that failed or whose result was rejected. Each renewal may open a browser.
 const RENEWAL_PAUSE: Duration = Duration::from_secs(10);
 
 /// How many secrets of earlier sessions are remembered.
@@ -38,25 +38,24 @@ const MAX_SECRETS: usize = 32;
 /// Only one renewal at a time, because a refresh token may work only once.
 static RENEWAL_LOCK: Mutex<()> = Mutex::const_new(());
 
-/// How long one request may take, if it is not the usual time. The time for renewing credentials first does
-/// not count.
+/// A request extension that overrides the default timeout. Time spent renewing credentials is not counted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RequestTimeout(pub(crate) Duration);
 
-/// What all requests to one API server share.
+/// Holds the current [`Session`] for one API server, and replaces it when its credentials need renewal.
 pub(crate) struct SessionManager {
     access: Access,
     info: Arc<ConnectionInfo>,
     timeouts: Timeouts,
     current: Mutex<Arc<Session>>,
     last_refusal: StdMutex<Option<Instant>>,
-    /// When and why the last try to get credentials has failed, unless one has succeeded since.
+    /// The time and error of the last renewal, if it failed.
     last_failure: StdMutex<Option<(Instant, ClusterError)>>,
     credential_replacements: StdMutex<CredentialReplacements>,
     oidc_tokens: OidcTokenCache,
-    /// Where the suite's processes have their copy of the kubeconfig.
+    /// The directory with the suite processes' copy of the kubeconfig.
     suite_kubeconfig_dir: StdMutex<Option<PathBuf>>,
-    /// The secrets of all sessions, those of the newest one last.
+    /// The secrets of recent sessions, oldest first.
     secrets: StdMutex<Vec<String>>,
 }
 
@@ -66,7 +65,7 @@ pub(crate) struct Session {
     credentials: Credentials,
     trust: ServerTrust,
     http: HttpClient,
-    /// Whether it has been counted in [`CredentialReplacements::replacements`].
+    /// Whether this session has been counted in [`CredentialReplacements::replacements`].
     is_counted: AtomicBool,
 }
 
@@ -107,14 +106,15 @@ impl SessionManager {
         let Some(next) = self.replacement_for(&session).await? else { return outcome };
         let outcome = self.exchange(&next, request).await;
         *self.last_refusal() = is_denied(&outcome).then(Instant::now);
-        // A 401 can also come from a kubelet behind the API server. Then it comes again, and proves nothing.
+        // A 401 can also come from a kubelet behind the API server. It then recurs with the new credentials, so the old
+        // ones were not at fault.
         if !is_denied(&outcome) {
             self.count_replacement(&next);
         }
         outcome
     }
 
-    /// Sends a request once, and returns as soon as the response begins.
+    /// Sends a request once, and returns as soon as the response headers arrive.
     pub(crate) async fn send_streaming(
         &self,
         request: Request<Bytes>,
@@ -153,7 +153,7 @@ impl SessionManager {
         Ok(Arc::clone(&current))
     }
 
-    /// Other credentials than those of `refused`, if there are any.
+    /// Returns a session to use instead of `refused`, or `None` if no different credentials are available.
     async fn replacement_for(
         &self,
         refused: &Arc<Session>,
@@ -181,7 +181,7 @@ impl SessionManager {
         Ok(Some(Arc::clone(&current)))
     }
 
-    /// Reads the kubeconfig again, as kubectl does each time: somebody may have logged in again.
+    /// Creates the next session. Rereads the kubeconfig, as kubectl does, because the user may have logged in again.
     async fn renew(&self, previous: &Session) -> Result<Session, ClusterError> {
         let last_failure = || self.last_failure.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((at, error)) = &*last_failure()
@@ -228,7 +228,7 @@ impl SessionManager {
         *self.credential_replacements.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// What the user can do about refused credentials; `None` if the kubeconfig cannot be read.
+    /// Advice for the user when the credentials are rejected; `None` if the kubeconfig cannot be read.
     pub(crate) fn login_advice(&self) -> Option<String> {
         self.access.load_context().ok().as_ref().map(login::login_advice)
     }
@@ -271,9 +271,8 @@ impl Session {
         self.credentials.differs_from(&other.credentials) || self.trust != other.trust
     }
 
-    /// Writes the kubeconfig for the suite's processes. A token goes into a file of its own, which they read
-    /// regularly, because it may be renewed. If one of them renewed it itself, the refresh token of the
-    /// others would become invalid.
+    /// Writes the kubeconfig for the suite's processes. A token goes into a separate file, which the processes reread
+    /// regularly. They must not renew the token themselves, because that would invalidate the shared refresh token.
     fn write_suite_kubeconfig(&self, cluster: &str, dir: &Path) -> Result<PathBuf, ClusterError> {
         let mut copy = self.selected.kubeconfig.clone();
         let user = copy.auth_infos.first_mut().and_then(|named| named.auth_info.as_mut());
@@ -299,7 +298,7 @@ impl Session {
     }
 }
 
-/// The same context in the current kubeconfig, if it still leads to the same server.
+/// Reloads the context. Falls back to `last` if that fails or the server has changed.
 fn reread(access: &Access, last: &SelectedContext) -> SelectedContext {
     let reloaded = access.load_context().ok().filter(|reloaded| reloaded.server == last.server);
     reloaded.unwrap_or_else(|| last.clone())
@@ -320,7 +319,7 @@ async fn new_session(
         None
     };
     if renewal_guard.is_some() {
-        // Somebody else may have renewed the tokens in the meantime.
+        // Another connection may have renewed the tokens in the meantime.
         selected = reread(access, &selected);
     }
     let url = transport::parse_server_url(&selected.server).ok_or_else(|| {

@@ -1,4 +1,4 @@
-//! TLS to an API server with the rules of kubectl and the suites: whom to trust, and what to present.
+//! Configures TLS to an API server as kubectl does: server verification and client certificates.
 
 use std::sync::Arc;
 

@@ -90,7 +90,6 @@ where
     Ok(BoxCloneSyncService::new(client.map_err(BoxError::from)))
 }
 
-/// The header for basic authentication.
 pub(crate) fn basic_auth_header(user: &str, password: &str) -> Option<HeaderValue> {
     let mut header =
         HeaderValue::try_from(format!("Basic {}", STANDARD.encode(format!("{user}:{password}"))))

@@ -12,18 +12,18 @@ use crate::pods::objects::RunNamespace;
 use crate::pods::state::Progress;
 
 impl RunPods {
-    /// Deletes one pod, and does not wait for its end.
+    /// Deletes one pod, without waiting for it to terminate.
     pub async fn withdraw(&self, pod: &str) -> Result<(), ClusterError> {
         self.delete_pod(pod).await
     }
 
-    /// How far a pod is.
+    /// Reads a pod's current state.
     pub async fn look(&self, pod: &str) -> Result<Progress, ClusterError> {
         self.pod_state(pod).await
     }
 
-    /// Waits until a pod runs, and returns the name of its node. `on_wait` gets what it waits for, whenever that
-    /// changes.
+    /// Waits until a pod is running, and returns its node's name. `on_wait` receives the reason for the wait whenever
+    /// it changes.
     pub async fn started(&self, pod: &str, on_wait: impl FnMut(&str)) -> Result<String, PodError> {
         self.wait_until_running(pod, on_wait).await
     }
@@ -45,8 +45,8 @@ impl Cluster {
 }
 
 impl OwnPod {
-    /// Notes in the pod that nobody needs its worker. If that is true for all workers of the namespace, the
-    /// namespace is deleted, with everything in it. Returns whether it was.
+    /// Annotates the pod as abandoned. If no worker in the namespace is needed any more, deletes the namespace and
+    /// returns true.
     pub async fn leave(&self) -> Result<bool, ClusterError> {
         self.mark_abandoned().await
     }

@@ -1,8 +1,7 @@
-//! Whether a cluster is ready for a suite, and what would go wrong.
+//! Read-only checks of whether a cluster is ready for a suite, as run by `multibeam doctor`.
 //!
-//! `look` reads what is needed, and changes nothing. `examine` turns that into findings; it is pure, and has
-//! a file for each topic in `checks`. What the checks count, and for how long the suite would wait, is what
-//! Kubernetes' e2e framework does before its first spec and after each one.
+//! `collect` reads the cluster's state. `checks` turns it into findings, without I/O. The checks mirror the conditions
+//! and timeouts of Kubernetes' e2e framework before its first spec and after each one.
 
 #[doc(hidden)]
 pub mod capacity;
@@ -39,23 +38,23 @@ pub const NO_WAIT_FOR_PODS: &str = "--minStartupPods=-1";
 /// The [`Finding::check`] for a cluster that may still be starting.
 const CLUSTER_STARTING_CHECK: &str = "starting";
 
-/// The [`Finding::check`] for a check of the probe that has no answer.
+/// The [`Finding::check`] for an inconclusive check of the probe, which tests a cluster by starting pods.
 pub(crate) const INCONCLUSIVE_PROBE_CHECK: &str = "unprobed";
 
-/// What the cluster is to be used for.
+/// The run that the cluster is checked for.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RunRequirements {
     /// The release of the suite, such as `v1.36.2`, if it is known.
     pub release: Option<String>,
-    /// Whether the run is for a certificate, so that every conformance spec has to pass.
+    /// Whether the run is for certification, so that every conformance spec has to pass.
     pub certified: bool,
 }
 
-/// How bad a finding is. The worst comes first.
+/// The severity of a finding. The most severe sorts first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
-    /// The run is bound to fail, or to give no certificate.
+    /// The run will fail, or cannot be certified.
     Error,
     /// Specs may fail, or time is lost.
     Warning,
@@ -63,25 +62,25 @@ pub enum Severity {
     Info,
 }
 
-/// Something that was found, for people.
+/// A human-readable result of a check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The check that found it, such as `nodes`. Never changes its meaning.
+    /// The stable id of the check, such as `nodes`.
     pub check: &'static str,
     /// How bad the finding is.
     pub severity: Severity,
-    /// What was found.
+    /// A summary of the problem.
     pub what: String,
-    /// Why it matters.
+    /// The problem's effect on a run.
     pub why: String,
-    /// What to do about it.
+    /// The suggested fix.
     pub todo: String,
 }
 
-/// What the cluster is like.
+/// Basic properties of a cluster, such as its version and nodes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Facts {
-    /// What `/version` says, such as `v1.36.2`.
+    /// The version reported by `/version`, such as `v1.36.2`.
     pub git_version: String,
     /// How many nodes there are; `None` if they cannot be listed.
     pub nodes: Option<usize>,
@@ -89,7 +88,7 @@ pub struct Facts {
     pub usable_nodes: Vec<String>,
     /// Operating systems and architectures of all nodes, such as `linux/amd64`.
     pub platforms: BTreeSet<String>,
-    /// `IPv4` and `IPv6`, as Services have them, the main one first.
+    /// The IP families of Services (`IPv4`, `IPv6`), primary first.
     pub ip_families: Vec<String>,
     /// By how much this host's clock is ahead of the API server's. Zero if they agree within a second.
     pub clock_ahead: SignedDuration,
@@ -97,12 +96,12 @@ pub struct Facts {
     pub in_use_by: Option<String>,
 }
 
-/// The state of a cluster.
+/// The result of checking a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Diagnosis {
-    /// What was found, the worst first.
+    /// The findings, most severe first.
     pub findings: Vec<Finding>,
-    /// What the cluster is like.
+    /// Basic properties of the cluster.
     pub facts: Facts,
     /// Flags for `e2e.test`, without which its wait for nodes would time out. Empty if its defaults
     /// fit.
@@ -122,7 +121,7 @@ impl Diagnosis {
         self.findings.iter().any(|finding| finding.check == CLUSTER_STARTING_CHECK)
     }
 
-    /// Whether a check has no answer, because the cluster was too slow or the user lacks a permission.
+    /// Whether a check has no result, because the cluster was too slow or the user lacks a permission.
     #[doc(hidden)]
     #[must_use]
     pub fn is_inconclusive(&self) -> bool {
@@ -131,18 +130,18 @@ impl Diagnosis {
             .any(|finding| [INCONCLUSIVE_PROBE_CHECK, "unseen"].contains(&finding.check))
     }
 
-    /// Whether a run is bound to fail, or to give no certificate.
+    /// Whether a run would fail, or could not be certified.
     #[must_use]
     pub fn has_errors(&self) -> bool {
         self.findings.iter().any(|finding| finding.severity == Severity::Error)
     }
 }
 
-/// Looks at a cluster, and says what is wrong for a suite. Takes seconds, and changes nothing.
+/// Checks a cluster for problems that would affect a suite. Takes seconds, and changes nothing.
 ///
 /// # Errors
-/// If the API server cannot be reached or does not accept the credentials. What the user may not read becomes
-/// a finding.
+/// If the API server cannot be reached or rejects the credentials. Missing read permissions are reported as a finding
+/// instead.
 pub async fn diagnose(
     cluster: &Cluster,
     requirements: &RunRequirements,
@@ -151,7 +150,7 @@ pub async fn diagnose(
     Ok(checks::run_all(&observed, requirements))
 }
 
-/// Like [`diagnose`], after [`wait_for_cluster_startup`]. What has not started by now is a fault.
+/// Like [`diagnose`], for use after [`wait_for_cluster_startup`]. Nodes and pods that are still not ready count as faults.
 ///
 /// # Errors
 /// As for [`diagnose`].
@@ -167,19 +166,19 @@ pub async fn diagnose_after_wait(
     Ok(checks::run_all(&observed, requirements))
 }
 
-/// Like [`diagnose`], for a run that has reserved the cluster. What its specs have made is no fault.
+/// Like [`diagnose`], for a run that has reserved the cluster. Objects created by its specs are not reported.
 pub(crate) async fn diagnose_in_run(
     cluster: &Cluster,
     requirements: &RunRequirements,
 ) -> Result<Diagnosis, ClusterError> {
     let mut observed = collect::read_cluster(cluster, false).await?;
-    // The run has waited for the cluster.
+    // The run has already waited for the cluster to start, so allow no more startup time.
     observed.waited = Duration::MAX;
     observed.broken_apis.retain(|(name, _)| !name.ends_with(".example.com"));
     Ok(checks::run_all(&observed, requirements))
 }
 
-/// Only [`Diagnosis::suite_flags`], which takes three requests. They are not repeated.
+/// Computes only [`Diagnosis::suite_flags`], with three requests and no retries.
 ///
 /// # Errors
 /// If the nodes or the pods in kube-system cannot be read.

@@ -1,4 +1,4 @@
-//! The machine on which suites and workers run, compared with the official conformance image.
+//! Checks and prepares the host that runs suites and workers, using the official conformance image as the reference.
 
 mod environment;
 mod executable;

@@ -1,7 +1,8 @@
-//! Tries a cluster's network with two pods on each node. [`multibeam_probe`] says what to try, and what the outcome means.
+//! Tests a cluster's network with two pods on each node. [`multibeam_probe`] defines the checks and interprets their
+//! results.
 //!
-//! All checks go on side by side, and each is repeated until it passes. So a node whose pods never start does not
-//! delay the others, and a moment of trouble is no fault.
+//! All checks run concurrently, and each is retried until it passes. So a node whose pods never start does not delay
+//! the others, and a transient error does not count as a fault.
 
 mod checks;
 mod objects;
@@ -26,43 +27,43 @@ use checks::ProbeRunner;
 use overtime::{ChecksOutcome, DeadlineExtension};
 use setup::ProbeError;
 
-/// How long the API server may take to accept the deletions.
+/// How long the API server may take to accept the deletion of the probe's objects.
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What to do about a check that could not be made.
+/// Advice for a check that could not run.
 pub(crate) const INCONCLUSIVE_PROBE_ADVICE: &str = "nothing, if the specs pass; else probe again as cluster-admin, with more capacity and less load";
 
-/// How to probe.
+/// The image, DNS domain, and timeouts of a probe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProbeSettings {
     /// The suite's agnhost image, as the nodes pull it.
     pub image: String,
-    /// The logins that the nodes need.
+    /// The registry credentials for pulling the image.
     pub secret: Option<PullSecret>,
     /// The domain that the suite expects: see [`multibeam_probe::dns_domain`].
     pub domain: String,
     /// How long a check has to fail before it counts as broken. If pods start slowly, a check that waits for kube-proxy
     /// or a controller gets up to three times as long.
     pub patience: Duration,
-    /// When [`probe`] ends in any case.
+    /// The overall time limit of [`probe`].
     pub deadline: Duration,
-    /// How often the pods are looked at.
+    /// The interval for polling the pods.
     pub poll: Duration,
 }
 
-/// A probe that has ended. Its pods and Services are deleted, and its namespace is on its way out.
+/// A finished probe. Its pods and Services are deleted, but its namespace may still be terminating.
 #[derive(Debug)]
 pub struct Probe {
-    /// What the probe has observed.
+    /// The results of the checks.
     pub seen: Observations,
-    /// Whether it was stopped before its end.
+    /// Whether the probe was stopped early.
     pub is_stopped: bool,
     scratch: ScratchNamespace,
     poll: Duration,
 }
 
 impl ProbeSettings {
-    /// The usual times, with which a probe ends within a minute. `domain` is the suite's `--dns-domain`.
+    /// Uses the default timeouts, with which a probe finishes within a minute. `domain` is the suite's `--dns-domain`.
     #[must_use]
     pub fn new(image: String, secret: Option<PullSecret>, domain: Option<&str>) -> Self {
         Self {
@@ -76,8 +77,8 @@ impl ProbeSettings {
     }
 }
 
-/// Probes a cluster until all is known, the time is up, or `stop` is ready. What keeps it from trying something is
-/// a part of the observations.
+/// Probes a cluster until every check has a result, the deadline passes, or `stop` completes. Errors that prevent a
+/// check are recorded in the observations.
 pub async fn probe(
     cluster: &Cluster,
     settings: &ProbeSettings,
@@ -87,7 +88,7 @@ pub async fn probe(
     probe_with_limits(cluster, settings, &capacity, &DeadlineExtension::default(), stop).await
 }
 
-/// [`probe`], on the nodes that have places for it, and with more time while it is inconclusive.
+/// Like [`probe`], but only on nodes with `capacity`, and with extra time while the result is inconclusive.
 #[doc(hidden)]
 pub async fn probe_with_limits(
     cluster: &Cluster,
@@ -101,7 +102,7 @@ pub async fn probe_with_limits(
         &ProbeSettings { deadline: extension.extended_deadline(base_deadline), ..settings.clone() };
     let scratch = ScratchNamespace::new(cluster, ScratchPurpose::Probe, settings.secret.clone());
     let tracker = OnceLock::new();
-    // Not given up halfway: the namespace might come into being after its deletion.
+    // Creation is never cancelled, or the namespace might appear after its deletion.
     let created = scratch.create().await;
     let work = async {
         created?;
@@ -138,7 +139,7 @@ pub async fn probe_with_limits(
         None => Observations::none(result.err().map(|error| error.to_string()).unwrap_or_default()),
     };
     let delete_all = async {
-        // First, so that nothing more is created in it.
+        // Delete the namespace first, so that nothing more is created in it.
         scratch.delete().await;
         join(scratch.delete_all("pods"), scratch.delete_all("services")).await;
     };
@@ -147,12 +148,12 @@ pub async fn probe_with_limits(
 }
 
 impl Probe {
-    /// Waits until the namespace is gone. Gives its name if it is still there after this time.
+    /// Waits for the namespace to be deleted. Returns its name if it still exists after `time`.
     pub async fn left_after(&self, time: Duration) -> Option<&str> {
         (!self.scratch.wait_until_deleted(time, self.poll).await).then_some(&self.scratch.name)
     }
 
-    /// The faults that the probe has found, and what it could not try, as findings of a diagnosis.
+    /// Converts the probe's faults and inconclusive checks into findings.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let faults = diagnose(&self.seen).into_iter().map(|fault| Finding {

@@ -1,8 +1,8 @@
-//! Whether the nodes can get the images that specs need: each node starts a small pod with each image.
+//! Checks that nodes can pull the images that specs need, by starting one small pod per node and image.
 //!
-//! What counts is that the image arrives, not that anything runs: the pods have a command that no image has. They
-//! are in a namespace of their own, which is removed in any case. If this program is killed, the pods end by
-//! themselves, and [`clean`](crate::clean) finds the namespace.
+//! Only the pull matters, so the pods have a nonexistent command. They run in a temporary namespace, which is always
+//! deleted. If `multibeam` is killed, the pods terminate by themselves, and [`clean`](crate::clean) finds the
+//! namespace.
 
 mod verdict;
 
@@ -25,20 +25,20 @@ use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 use crate::pods::pull_secret::PullSecret;
 use verdict::PullState;
 
-/// How to try images.
+/// Concurrency, timeouts, and credentials for [`pull`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PullSettings {
-    /// How many pods there are at a time. A kubelet usually pulls one image after the other.
+    /// The maximum number of concurrent pods. A kubelet usually pulls images serially.
     pub at_once: usize,
-    /// How long one image may take.
+    /// The timeout for one pull.
     pub patience: Duration,
-    /// How long an image may fail before it is given up. A kubelet tries it again after 10 s.
+    /// How long a pull may keep failing before it is abandoned. A kubelet retries after 10 s.
     pub failing: Duration,
-    /// How often the pods are looked at.
+    /// The interval for polling the pods.
     pub poll: Duration,
-    /// How long to wait until the namespace is gone.
+    /// How long to wait for the namespace's deletion.
     pub removal: Duration,
-    /// The logins that the nodes need.
+    /// The registry credentials for pulling the images.
     pub secret: Option<PullSecret>,
 }
 
@@ -55,25 +55,25 @@ impl Default for PullSettings {
     }
 }
 
-/// An image that a node did not get.
+/// An image that a node could not pull.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub struct PullFailure {
     /// The image.
     pub image: String,
     /// The node.
     pub node: String,
-    /// What the kubelet says.
+    /// The kubelet's message.
     pub why: String,
 }
 
 /// The outcome of [`pull`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PullReport {
-    /// The images that nodes did not get.
+    /// The failed pulls.
     pub failed: Vec<PullFailure>,
-    /// How many images were not tried, because the user has stopped.
+    /// How many pulls have no result, because the user stopped the check.
     pub untried: usize,
-    /// The namespace, if it is still there.
+    /// The temporary namespace's name, if it still exists.
     pub left: Option<String>,
 }
 
@@ -82,7 +82,7 @@ struct PullAttempt<'a> {
     node: &'a str,
     image: &'a str,
     started_at: Instant,
-    /// Since when it fails, and why.
+    /// When the pull first failed, and the error message.
     failing: Option<(Instant, String)>,
 }
 
@@ -128,7 +128,7 @@ async fn pull_all(
     scratch.wait_for_service_account(Instant::now() + settings.patience, settings.poll).await?;
     let pods: Api<Pod> =
         Api::namespaced(cluster.connection.client(RetryBudget::Full), &scratch.name);
-    // A kubelet rejects the pods for which it has no place.
+    // A kubelet rejects pods beyond its capacity.
     let capacity = PodAllowance::read(cluster, ClusterActivity::Idle).await.minimum().max(1);
     let concurrency = settings.at_once.min(capacity as usize);
     let mut waiting = pairs.iter().enumerate();
@@ -166,7 +166,7 @@ async fn pull_all(
     }
 }
 
-/// Starts a pod that only makes a node get an image. It does not ask the scheduler, so it is never pending there.
+/// Creates a pod that only pulls an image. It bypasses the scheduler, so it cannot be unschedulable.
 async fn start_pull<'a>(
     scratch: &ScratchNamespace,
     name: String,
@@ -174,7 +174,7 @@ async fn start_pull<'a>(
     image: &'a str,
     settings: &PullSettings,
 ) -> Result<(String, PullAttempt<'a>), ClusterError> {
-    // No image has it, so nothing runs.
+    // No image has this command, so nothing runs.
     let command = ["/multibeam/only-pulls-the-image"];
     let container = json!({"name": "image", "image": image, "command": command});
     let pod = scratch.pod_manifest(&name, Some(node), container, settings.patience);
@@ -183,14 +183,14 @@ async fn start_pull<'a>(
 }
 
 impl PullAttempt<'_> {
-    /// Applies the time limits to what the pod says: a pull that fails or lasts for too long counts as refused.
+    /// A pull that keeps failing, or takes too long, becomes a permanent failure.
     fn apply_timeouts(&mut self, state: PullState, settings: &PullSettings) -> PullState {
         match state {
             PullState::Present | PullState::Failed(_) => return state,
             PullState::Failing(message) => {
                 let (since, last) =
                     self.failing.get_or_insert_with(|| (Instant::now(), message.clone()));
-                // While the kubelet waits, some releases do not repeat what went wrong.
+                // Keep the longest message: during back-off, some kubelet releases omit the cause.
                 if message.len() > last.len() {
                     *last = message;
                 }

@@ -1,9 +1,9 @@
-//! What earlier runs have left in a cluster, also those of other programs: finding it, and removing it.
+//! Finds and deletes resources left behind by earlier runs, including runs of other tools.
 //!
-//! [`cleanup`](crate::cleanup) removes what a killed process of the current run left, and knows the state from
-//! before the run. Here nothing is known, so only an object's own properties count as proof: the very names
-//! and labels of the e2e framework, or a field manager that only suites, Sonobuoy, Hydrophone, or Multibeam have.
-//! `plan` decides. What could as well be the user's own is named and left alone.
+//! Unlike the automatic [`cleanup`](crate::cleanup) during a run, this module has no earlier cluster state to compare
+//! with. So only an object's own properties count as evidence: the exact names and labels of the e2e framework, or a
+//! field manager that is specific to suites, Sonobuoy, Hydrophone, or Multibeam. Objects that might be the user's are
+//! reported and kept.
 
 mod plan;
 mod tool;
@@ -23,26 +23,26 @@ use crate::leftovers::cleanup::{
 use crate::lock::{self, LockError, LockSettings, Member, Policy, RunLock};
 use plan::Inventory;
 
-/// Something that an earlier run has left.
+/// An object or node change left behind by an earlier run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leftover {
     /// When the object was created, if that is known.
     pub made: Option<Timestamp>,
-    /// Whether it is a namespace whose deletion has just begun, so that it will probably go by itself.
+    /// Whether this is a namespace that recently started terminating, and probably needs no action.
     pub(crate) is_terminating: bool,
     step: Step,
 }
 
-/// What earlier runs have left.
+/// The result of scanning a cluster for leftovers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Survey {
-    /// What can be removed.
+    /// The leftovers that can be removed.
     pub leftovers: Vec<Leftover>,
-    /// What looks similar, but may belong to somebody.
+    /// Objects that resemble leftovers, but may have another owner.
     pub kept: Vec<Entry>,
-    /// Runs that seem to be going on, and may still need the leftovers.
+    /// Runs that seem to be in progress, and may still need the leftovers.
     pub busy: Vec<String>,
-    /// What could not be looked at, and why.
+    /// The errors for resources that could not be listed.
     pub unseen: Vec<String>,
     /// The server's time.
     pub now: Timestamp,
@@ -55,7 +55,7 @@ impl Leftover {
         self.step.action.kind()
     }
 
-    /// The name of the object, or the node and the key.
+    /// The object's name. For a node's label or taint, the node's name and the key.
     #[must_use]
     pub fn name(&self) -> String {
         self.step.action.name()
@@ -68,8 +68,8 @@ impl Leftover {
     }
 }
 
-/// Finds what earlier runs have left. Changes nothing. `by_name`: what a program called `e2e.test` has made outside of
-/// the namespaces of specs can be removed as well. That may be the suite of another project.
+/// Scans a cluster for leftovers, without changing it. With `by_name`, objects outside of test namespaces also count if
+/// a binary named `e2e.test` created them, although that may be another project's suite.
 ///
 /// # Errors
 /// If the cluster cannot be read.
@@ -97,11 +97,11 @@ pub async fn survey(cluster: &Cluster, by_name: bool) -> Result<Survey, ClusterE
     Ok(survey)
 }
 
-/// Removes leftovers, and waits at most `timeout` for them to disappear. Meanwhile the cluster is reserved, so
-/// that no run begins. With `force`, it is not, and a run that has reserved it may lose what it needs.
+/// Removes leftovers, and waits at most `timeout` for them to disappear. Holds the run lock meanwhile, so that no run
+/// starts. `force` skips the lock, and so may delete objects of an active run.
 ///
 /// # Errors
-/// If a run has reserved the cluster, or the cluster cannot be reached. What cannot be removed is in the report.
+/// If a run holds the lock, or the cluster cannot be reached. Failed removals are listed in the report instead.
 pub async fn remove(
     cluster: &Cluster,
     leftovers: &[Leftover],
@@ -115,7 +115,7 @@ pub async fn remove(
         execute_steps(cluster, steps, timeout, &mut report).await;
         return Ok(report);
     }
-    // All clean-ups are one run, so that one can follow another that was interrupted.
+    // All clean-ups share one run id, so that an interrupted one does not lock out the next.
     let member = Member { run: "clean".to_owned(), host: host.to_owned(), worker: host.to_owned() };
     let settings = LockSettings::default();
     let lock = RunLock::acquire(cluster, settings, member, Policy::Fail, |_| {}).await?;

@@ -1,21 +1,20 @@
 //! Removes what a killed suite process left behind, so that its specs can run again.
 //!
-//! A [`Baseline`] is taken when the run begins. After a process was killed, [`clean_up`] reads the state of
-//! the cluster again, [`plan`] decides what to remove, and a [`CleanupReport`] says what was done.
+//! A [`Baseline`] is taken when the run starts. After a process was killed, [`clean_up`] reads the cluster's state
+//! again, [`plan`] decides what to remove, and a [`CleanupReport`] lists the results.
 //!
 //! # Which process left what?
-//! Nothing is deleted that may belong to a running process. Proof comes from
-//! [`SuiteMark`](crate::SuiteMark)s: a worker starts every suite process under a marked `argv[0]`, and the
-//! API server records it on each object, label, taint, and cordon that the process creates itself. An object
-//! that a process has only changed is not its own.
+//! Nothing is deleted that may belong to a running process. A worker puts a unique [`SuiteMark`](crate::SuiteMark) into
+//! the `argv[0]` of each suite process. The API server then records that mark in the field manager name of each object,
+//! label, taint, and cordon that the process creates. Merely changing an object does not make a process its owner.
 //!
-//! Objects outside of the suite's own namespaces are looked for among all kinds that the server has (see
-//! `others`). Of these, only what a dead process created is removed.
+//! Outside of the suite's namespaces, all resource kinds that the server offers are searched (see `others`). There,
+//! only objects created by a dead process are removed.
 //!
-//! What has no mark may be the work of a person or of another suite, so it is reported as kept. There are two
-//! exceptions: namespaces that a test program made with the `e2e-run` id of a dead process, and, if no suite
-//! process is running ([`Scope::alone`]), new labels and taints with the very keys of Kubernetes' specs (see
-//! `upstream`), some of which use kubectl.
+//! Unmarked objects may belong to a person or to another suite, so they are kept and reported. There are two
+//! exceptions. A namespace is removed if a test binary created it with a dead process's `e2e-run` label. New node
+//! labels and taints are removed if no suite process is running ([`Scope::alone`]) and they have the exact keys that
+//! Kubernetes' specs use (see `upstream`). Some specs set these with kubectl, which leaves no mark.
 
 mod action;
 mod execute;

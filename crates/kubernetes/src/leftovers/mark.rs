@@ -12,10 +12,10 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-/// Separates the program's own name from the mark in `argv[0]`.
+/// Separates the binary's name from the mark in `argv[0]`.
 const SEPARATOR: &str = ".mb-";
 
-/// How much of the program's name is kept. The API server cuts field managers at 128 characters.
+/// The API server truncates field managers to 128 characters.
 const MAX_BINARY_NAME_LEN: usize = 80;
 
 /// Distinguishes one suite process from all others that ever ran in a cluster.
@@ -31,8 +31,8 @@ pub struct SuiteMark(String);
 pub struct InvalidMark(String);
 
 impl SuiteMark {
-    /// Makes a mark. No two processes may have the same one: use a random text, or the run's id with the
-    /// session, the process number, and how often it was started.
+    /// Creates a mark, which must be unique per process. Use a random string, or combine the ids of the run and of the
+    /// Ginkgo invocation with the process's number and start count.
     ///
     /// # Errors
     /// If the text is not 4 to 40 lower-case letters, digits, and inner hyphens.

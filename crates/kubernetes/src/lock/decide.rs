@@ -30,7 +30,7 @@ impl Member {
 /// The content of a Lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseView {
-    /// `holderIdentity`; empty when nobody holds it.
+    /// `holderIdentity`; empty if the Lease is not held.
     pub holder: String,
     /// Id of the run that holds it; `None` if another program wrote the Lease.
     pub run: Option<String>,
@@ -42,12 +42,12 @@ pub struct LeaseView {
     pub duration: Duration,
 }
 
-/// What the Lease means for one worker.
+/// Whether a worker may take or renew the Lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Decision {
-    /// Nobody holds the cluster, or its holder is gone: take it.
+    /// The Lease is free or has expired: take it.
     Acquire {
-        /// The holder that is gone, if there was one.
+        /// The previous holder, if there was one.
         from: Option<String>,
     },
     /// The worker's own run holds it: join or renew.
@@ -61,9 +61,9 @@ pub enum Decision {
     },
 }
 
-/// Decides at `now` (server time) by the Lease as it was read, `None` if there is none. `unchanged_for` is
-/// how long this worker has seen the same Lease, by its own clock: this frees a Lease whose times make no
-/// sense.
+/// Decides whether `me` may hold the Lease at `now` (server time). `lease` is `None` if it does not exist.
+/// `unchanged_for` is how long this worker has seen it unchanged, by the local clock. That lets a Lease with invalid
+/// timestamps expire.
 pub fn decide(
     now: Timestamp,
     lease: Option<&LeaseView>,
@@ -81,7 +81,7 @@ pub fn decide(
         return take_over;
     };
     let until = saturating_add(renewed, lease.duration);
-    // Strictly longer than the time between two renewals of a living holder.
+    // `lease.duration` is longer than a live holder's renewal interval.
     if until.checked_add(CLOCK_MARGIN).unwrap_or(Timestamp::MAX) < now
         || unchanged_for > lease.duration
     {
@@ -111,12 +111,12 @@ pub(crate) fn renewed_lease(
     }
 }
 
-/// What a worker does with the Lease when it leaves.
+/// The change to the Lease when a worker releases it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Departure {
     /// The worker was the last of its run: delete the Lease.
     Delete,
-    /// Other workers of its run still use the cluster: write this.
+    /// Other workers of the run still use the cluster: replace the Lease with this content.
     Keep(LeaseView),
     /// The Lease does not belong to its run: leave it alone.
     NotOurs,
@@ -132,7 +132,7 @@ pub fn depart(now: Timestamp, lease: Option<&LeaseView>, me: &Member) -> Departu
     if members.is_empty() {
         Departure::Delete
     } else {
-        // `renewed` stays as it is: that one worker leaves does not show that the others are alive.
+        // Keep `renewed` unchanged: one worker's departure does not prove that the others are alive.
         Departure::Keep(LeaseView { members, ..lease.clone() })
     }
 }

@@ -1,4 +1,5 @@
-//! Reserves a cluster for one run: takes, renews, and releases its Lease, by the rules in `decide`.
+//! Reserves a cluster for one run: takes, renews, and releases its Lease, by the rules in `decide`. The Lease has two
+//! possible locations: a preferred namespace, and a fallback.
 
 use std::time::Duration;
 
@@ -51,10 +52,11 @@ pub enum LockError {
 }
 
 impl LockError {
-    /// The warning for a run that continues without the lock, because the plain suite needs none.
+    /// Converts a permission error into a warning. The run then continues without the lock, as the suite alone needs no
+    /// such permission.
     ///
     /// # Errors
-    /// This error, unless it is for lack of permission.
+    /// Returns `self` for any other error.
     #[doc(hidden)]
     pub fn into_warning(self) -> Result<String, Self> {
         match self {
@@ -81,8 +83,8 @@ enum AcquireOutcome {
 }
 
 impl RunLock {
-    /// Reserves `cluster` for the run of `member`. Returns at once if that run already holds it. With
-    /// [`Policy::Wait`], `on_wait` gets the holder's name after each look at a held Lease.
+    /// Reserves `cluster` for the run of `member`. Returns at once if that run already holds it. With [`Policy::Wait`],
+    /// `on_wait` receives the holder's name after each poll.
     ///
     /// # Errors
     /// [`LockError::Held`] if another run has the cluster and the policy says so; [`LockError::Cluster`] if
@@ -236,19 +238,19 @@ impl RunLock {
             if let Some(held) = self.held_by_other(&locations, unchanged_for) {
                 return Ok(held);
             }
-            // Where the run has its Lease, it stays.
+            // Prefer the namespace that already has this run's Lease.
             locations.sort_by_key(|location| !location.belongs_to(&self.member));
             let (location, write_result) =
                 self.write_first_permitted(&locations, retry_budget).await;
             let exists = location.lease.is_some();
             match write_result {
-                // It may have been created anyway. Reading it again shows that.
+                // The Lease may have been created despite the error. The next read will show that.
                 Err(error) if !exists && error.is_transient() && !has_rechecked => {
                     has_rechecked = true;
                     warn!(%error, "cannot tell whether the run lock was written, looking again");
                     sleep(self.settings.poll).await;
                 }
-                // Somebody wrote between our read and our write; or deleted it (404).
+                // Another client updated or deleted the Lease between the read and the write.
                 Err(error) if error.is_conflict() || (exists && error.is_not_found()) => {}
                 Err(error) => return Err(error.into()),
                 Ok(()) if location.belongs_to(&self.member) => return Ok(AcquireOutcome::Acquired),
@@ -260,7 +262,7 @@ impl RunLock {
         Err(self.too_many_conflicts())
     }
 
-    /// Writes the Lease in the first of the places that does not refuse it. If all do, the first refusal counts.
+    /// Writes the Lease in the first namespace that permits it. If none does, returns the first error.
     async fn write_first_permitted<'a>(
         &self,
         locations: &'a [LeaseLocation],
@@ -284,8 +286,8 @@ impl RunLock {
         refused.expect("there is at least one place")
     }
 
-    /// Looks again after a Lease was taken: another run may have taken the other one at the same time. Each writes
-    /// before it reads, so at least one of them sees the other, and gives way.
+    /// Rereads the Leases after taking one, because another run may have taken the one in the other namespace
+    /// concurrently. Both runs write before they read, so at least one sees the other and backs off.
     async fn confirm_sole_holder(
         &self,
         before: &[LeaseLocation],
@@ -353,7 +355,7 @@ impl RunLock {
     }
 }
 
-/// Changes whenever one of the Leases does.
+/// Joins the Leases' resource versions, so the result changes whenever any Lease does.
 fn versions(locations: &[LeaseLocation]) -> String {
     locations.iter().map(LeaseLocation::resource_version).collect::<Vec<_>>().join(" ")
 }

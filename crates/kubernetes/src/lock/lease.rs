@@ -13,7 +13,7 @@ use super::decide::LeaseView;
 const RUN_ANNOTATION: &str = "multibeam.io/run";
 const MEMBERS_ANNOTATION: &str = "multibeam.io/members";
 
-/// Reads a Lease. One that another program wrote has no run.
+/// Converts a Lease. The view's `run` is `None` if Multibeam did not write the Lease.
 pub(crate) fn to_view(lease: &Lease) -> LeaseView {
     let spec = lease.spec.clone().unwrap_or_default();
     let annotation = |key: &str| {

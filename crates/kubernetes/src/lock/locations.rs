@@ -10,7 +10,7 @@ use super::decide::{Decision, LeaseView, Member, decide};
 use super::{LockSettings, lease};
 use crate::client::{Cluster, ClusterError, RetryBudget, server_now};
 
-/// The fallback namespace. It exists everywhere, cannot be deleted, and is open to users also where kube-system is not.
+/// This namespace exists everywhere, cannot be deleted, and is writable even where kube-system is not.
 const FALLBACK_NAMESPACE: &str = "default";
 
 /// A namespace in which the Lease can be, and the Lease that was found there.
@@ -27,21 +27,21 @@ impl LeaseLocation {
         self.lease.as_ref().and_then(Lease::resource_version).unwrap_or_default()
     }
 
-    /// Whether the Lease here is that of a worker's run, however old.
+    /// Whether this Lease belongs to the run of `me`, even if it has expired.
     pub(super) fn belongs_to(&self, me: &Member) -> bool {
         self.view.as_ref().is_some_and(|view| view.run.as_ref() == Some(&me.run))
     }
 
-    /// What the Lease here means for a worker: see [`decide`].
+    /// Applies [`decide`] to this Lease.
     pub(super) fn decide(&self, unchanged_for: Duration, me: &Member) -> Decision {
         decide(self.now, self.view.as_ref(), unchanged_for, me)
     }
 }
 
-/// Reads the places that the user may read, the preferred one first. There is at least one.
+/// Reads the Lease from each namespace that the user may read, the preferred one first. The result is never empty.
 ///
 /// # Errors
-/// If the cluster does not answer, or refuses all of them.
+/// If the cluster does not answer, or denies access to both namespaces.
 pub(super) async fn read(
     cluster: &Cluster,
     settings: &LockSettings,
@@ -77,7 +77,7 @@ async fn read_one(
     Ok(LeaseLocation { namespace: namespace.to_owned(), now, lease: existing, view })
 }
 
-/// Who has reserved the cluster, if a run has.
+/// The current holder of the run lock, if any.
 ///
 /// # Errors
 /// If the Lease cannot be read.

@@ -1,4 +1,5 @@
-//! Reads what a cluster is made of, so that a history can say what has changed: versions, images, and kube-proxy's mode.
+//! Reads a cluster's component versions, system images, and kube-proxy mode, so that the test history can show what
+//! changed between runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,16 +10,14 @@ use serde_json::Value;
 
 use crate::client::{Cluster, RetryBudget, read};
 
-/// How long each question may take.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How many nodes are read, and how many DaemonSets.
 const MAX_OBJECTS: usize = 500;
 
-/// How many values a fact keeps.
+/// The maximum number of distinct values per [`Fact`].
 const MAX_VALUES: usize = 100;
 
-/// How many characters of a value are kept.
 const MAX_VALUE_CHARS: usize = 300;
 
 /// The facts of a node, with their keys in `status.nodeInfo`.
@@ -34,13 +33,14 @@ const PROXY_MODE: &str = "kube-proxy mode";
 /// The names of kube-proxy's ConfigMap: that of kubeadm, and that of EKS.
 const PROXY_CONFIGS: [&str; 2] = ["kube-proxy", "kube-proxy-config"];
 
-/// kube-proxy as static pods, as on GKE and RKE2.
+/// The API path that lists kube-proxy's static pods, as on GKE and RKE2.
 const STATIC_PROXY_PODS_PATH: &str =
     "/api/v1/namespaces/kube-system/pods?labelSelector=component%3Dkube-proxy&limit=20";
 
+/// A property's name and value, such as `kernel` and its version.
 type Fact = (&'static str, String);
 
-/// All values of each fact, such as `kernel`. What the cluster refuses, or does not say in time, is absent.
+/// Returns all values of each fact, such as `kernel`. Facts are omitted if their request fails or times out.
 pub async fn read(cluster: &Cluster) -> BTreeMap<String, BTreeSet<String>> {
     let (version, nodes, daemons, config, pods) = tokio::join!(
         get(cluster, "/version"),
@@ -82,7 +82,7 @@ async fn get(cluster: &Cluster, path: &str) -> Value {
     response.and_then(|response| connection.parse(path, &response).ok()).unwrap_or_default()
 }
 
-/// A part of a list would look like a change, so it is all or nothing.
+/// Returns nothing if the listing fails, because a partial list would look like a change.
 async fn list(cluster: &Cluster, path: &str) -> Vec<Value> {
     let mut objects = Vec::new();
     let listing = read::list_untyped(cluster, path, MAX_OBJECTS, |object| objects.push(object));
@@ -108,7 +108,7 @@ fn node_facts(nodes: &[Value]) -> Vec<Fact> {
     facts
 }
 
-/// The images of a DaemonSet of the system, and the mode among its arguments. Those that specs have left do not count.
+/// The images and proxy mode of a system DaemonSet. Other DaemonSets, such as leftovers of specs, are ignored.
 fn daemon_set_facts(set: &Value) -> Vec<Fact> {
     let (pod, namespace) = (
         &set["spec"]["template"]["spec"],

@@ -1,5 +1,4 @@
-//! Reads objects and logs of a cluster for files that people pass on. Everything is limited in size, and has no
-//! secrets.
+//! Reads a cluster's objects and logs for shareable reports. All results are limited in size, and secrets are masked.
 
 use std::time::Duration;
 
@@ -11,7 +10,7 @@ use serde_json::Value;
 
 use crate::client::{Cluster, ClusterError, read};
 
-/// What cannot stand in one part of a path.
+/// The characters to percent-encode in a path segment.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.');
 
 /// Which part of a log to read.
@@ -21,9 +20,9 @@ pub struct LogOptions {
     pub previous: bool,
     /// How far back to read.
     pub since: Option<Duration>,
-    /// The most lines, counted from the end of the log.
+    /// The maximum number of lines, counted from the end of the log.
     pub lines: u32,
-    /// The most bytes, counted from the end of the log.
+    /// The maximum number of bytes, counted from the end of the log.
     pub bytes: usize,
 }
 
@@ -33,7 +32,7 @@ pub fn mask_object(object: &mut Value) {
     internal::mask_object(object);
 }
 
-/// Masks a log or a message: PEM blocks, tokens, logins in URLs, and what follows a name such as `password`.
+/// Masks secrets in a log or message: PEM blocks, tokens, credentials in URLs, and values of keys such as `password`.
 #[must_use]
 pub fn mask_text(text: &str) -> String {
     internal::mask_text(text)
@@ -75,11 +74,11 @@ pub async fn pod_log(
     Ok(mask_text(&read_response_tail(cluster, &path, bytes).await?))
 }
 
-/// The end of the log of a node's service, such as `kubelet`, without secrets. `None` if the node does not offer it,
-/// which is the default: its kubelet needs `enableSystemLogQuery`.
+/// The end of the log of a node's service, such as `kubelet`, without secrets. Returns `None` unless the kubelet has
+/// `enableSystemLogQuery`, which is off by default.
 ///
 /// # Errors
-/// If the node cannot be asked, for example without the right `nodes/proxy`.
+/// If the request fails, for example without the `nodes/proxy` permission.
 pub async fn node_log(
     cluster: &Cluster,
     node: &str,
@@ -102,7 +101,7 @@ pub async fn node_log(
     Ok(Some(mask_text(&read_response_tail(cluster, &path, options.bytes).await?)))
 }
 
-/// The last whole lines of an answer that fit into `bytes`.
+/// Requests `path`, and returns the last complete lines that fit into `bytes`.
 pub(crate) async fn read_response_tail(
     cluster: &Cluster,
     path: &str,
@@ -122,7 +121,7 @@ pub(crate) async fn read_response_tail(
         }
         let mut kept = &text[text.len().saturating_sub(bytes.saturating_add(1))..];
         if kept.len() > bytes {
-            // The rest of a line may be the rest of a secret.
+            // Drop a partial first line, which could start in the middle of a secret.
             kept = kept.splitn(2, |byte| *byte == b'\n').nth(1).unwrap_or_default();
         }
         Ok(String::from_utf8_lossy(kept).into_owned())

@@ -1,8 +1,8 @@
-//! A snapshot of a cluster for finding faults: its objects, the settings and journals of its nodes, and the logs of
-//! its system pods. The files have the names that they have in Sonobuoy's archives.
+//! Saves a snapshot of a cluster for debugging: its objects, the settings and journals of its nodes, and the logs of
+//! its system pods. File names match those in Sonobuoy's archives.
 //!
-//! It has no Secrets, and everything else is [masked](crate::inspect). Objects go to disk page by page. What cannot be
-//! read is a [`Gap`], and does not stop the rest.
+//! Secrets are omitted, and everything else is [masked](crate::inspect). Objects are written page by page. Anything
+//! that cannot be read is recorded as a [`Gap`], and does not abort the snapshot.
 
 mod health;
 mod journal_pod;
@@ -34,18 +34,18 @@ const FORMAT: u32 = 1;
 /// How long a snapshot may take.
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// What a snapshot includes, and what it hides.
+/// Options for a snapshot's node journals and redaction.
 #[derive(Clone, Debug)]
 pub struct Settings {
-    /// Where the journals of the nodes begin.
+    /// The start time of the node journals.
     pub since: Timestamp,
     /// The image of a privileged pod that reads the journal where the kubelet does not offer it. It needs `chroot`.
     pub journal_image: Option<String>,
-    /// Secrets that are taken out wherever they are, beside the credentials of the cluster.
+    /// Secrets to redact everywhere, in addition to the cluster's credentials.
     pub redactor: Redactor,
 }
 
-/// Takes a snapshot into an empty directory, until `stop` is ready, and gives what it lacks.
+/// Saves a snapshot into an empty directory, and returns its gaps. Finishes early if `stop` completes.
 ///
 /// # Errors
 /// If its files cannot be written.

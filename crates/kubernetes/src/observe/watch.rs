@@ -1,4 +1,5 @@
-//! Follows the changes of one kind of object, across restarts of the API server. Decision 25 says why kube does not do it.
+//! Watches one kind of object, across restarts of the API server. Design decision 25 explains why this does not use
+//! kube's watcher.
 
 use std::time::Duration;
 
@@ -8,19 +9,18 @@ use tokio::time::{sleep, timeout};
 
 use crate::client::{Cluster, ClusterError, read};
 
-/// After how many seconds the server is asked to end a watch. One that is silent for longer is dead.
+/// The server-side timeout of a watch. A connection that stays silent for longer is dead.
 const WATCH_SECONDS: u64 = 60;
 
-/// The pause before a watch begins again.
 const REWATCH_DELAY: Duration = Duration::from_secs(1);
 
 /// The pause before objects are listed again, which costs the server more.
 const RELIST_DELAY: Duration = Duration::from_secs(3);
 
-/// The largest change, in bytes. etcd stores no object of this size.
+/// The size limit for one watch event. etcd stores no object this large.
 const MAX_LINE_BYTES: usize = 8 << 20;
 
-/// The most objects that are listed of one collection.
+/// The maximum number of objects to list per collection.
 const MAX_OBJECTS: usize = 10_000;
 
 /// A kind of object to watch.
@@ -32,23 +32,23 @@ pub struct Kind {
     pub plural: &'static str,
 }
 
-/// A change. Objects are as the server sends them, with their secrets.
+/// A watch event. Objects are not redacted.
 #[derive(Debug)]
 pub enum Change {
-    /// An object was made or changed, or is there at the beginning.
+    /// An object was created, modified, or listed.
     Put(Value),
-    /// An object is gone. This is its last state.
+    /// An object was deleted. This is its last state.
     Deleted(Value),
-    /// Changes may have been missed. Every object that is still there follows, and then [`Change::Listed`].
+    /// Changes may have been missed. A [`Change::Put`] follows for every existing object, and then [`Change::Listed`].
     Listing,
-    /// Objects that were not put since [`Change::Listing`] are gone.
+    /// The listing is complete. Objects without a [`Change::Put`] since [`Change::Listing`] no longer exist.
     Listed,
 }
 
-/// Passes on each change of a kind in all namespaces. At the beginning, and after changes were missed, it lists the
-/// objects in `namespaces`, or all of them for `None`. So a large cluster is never read as a whole.
+/// Calls `on_change` for each change of a kind, in all namespaces. Initially, and after missing changes, it lists only
+/// the objects in `namespaces` (all for `None`), to avoid reading a whole large cluster.
 ///
-/// Only returns when trying again would not help, for example without the right to watch.
+/// Returns only on a permanent error, such as a missing permission to watch.
 pub async fn watch(
     cluster: &Cluster,
     kind: Kind,
@@ -70,7 +70,7 @@ pub async fn watch(
                 version = None;
                 sleep(RELIST_DELAY).await;
             }
-            // A server that has just started refuses everybody until it has read the roles.
+            // A newly started server responds with 403 until it has loaded the RBAC roles.
             Err(ClusterError::Forbidden { .. }) if version.take().is_some() => {
                 sleep(RELIST_DELAY).await;
             }
@@ -87,7 +87,7 @@ pub async fn watch(
     }
 }
 
-/// Lists the objects, and returns a version from before that.
+/// Lists the objects, and returns a `resourceVersion` from before the listing.
 async fn list(
     cluster: &Cluster,
     Kind { group, plural }: Kind,
@@ -98,7 +98,7 @@ async fn list(
     let version = read::list_untyped(cluster, &cluster_path, 1, drop).await?;
     let detail = format!("its list of {plural} has no version to watch from");
     let version = version.ok_or_else(|| cluster.connection.info.not_kubernetes_error(&detail))?;
-    // Without the right to watch, nothing is worth listing.
+    // Check the permission to watch first. Without it, listing is pointless.
     drop(cluster.connection.stream(&watch_path(&cluster_path, &version)).await?);
     let namespaced_path = |namespace| format!("{group}/namespaces/{namespace}/{plural}");
     on_change(Change::Listing);
@@ -119,7 +119,7 @@ fn watch_path(collection: &str, version: &str) -> String {
     )
 }
 
-/// Passes on changes until the connection ends. Takes the version away if the watch cannot go on from it.
+/// Reports changes until the connection closes. Clears `version` if the watch cannot resume from it.
 async fn follow(
     cluster: &Cluster,
     Kind { group, plural }: Kind,
@@ -139,7 +139,7 @@ async fn follow(
             let mut event: Value = serde_json::from_slice(&line).unwrap_or_default();
             line.clear();
             let object = event.get_mut("object").map(Value::take).unwrap_or_default();
-            // An error has no version, and neither has what cannot be read.
+            // Error events and unparsable lines have no version.
             let next = object["metadata"]["resourceVersion"].as_str();
             *version = next.filter(|next| !next.is_empty()).map(str::to_owned);
             match event["type"].as_str() {

@@ -12,7 +12,7 @@ use serde_saphyr::DuplicateKeyPolicy;
 /// The longest name of a plugin. It is the value of a label.
 const MAX_NAME_BYTES: usize = 63;
 
-/// A plugin. Its parts of a pod are kept as they are written, with the fields of any release of Kubernetes.
+/// A parsed plugin definition. Pod fragments stay raw JSON, to preserve the fields of any Kubernetes release.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Definition {
     /// The settings under `sonobuoy-config`.
@@ -34,15 +34,15 @@ pub struct Config {
     pub driver: String,
     /// The format of its results.
     pub result_format: String,
-    /// The names of the files with its tests. If there are none, their endings decide.
+    /// The names of the files with test results. If empty, files are chosen by extension.
     pub result_files: Vec<String>,
-    /// Plugins run in the order of this number, and side by side if it is the same.
+    /// Plugins run in ascending order of this number. Those with the same number run concurrently.
     pub order: i64,
     /// Whether it asks to leave its pods in the cluster.
     pub skip_cleanup: bool,
 }
 
-/// A text is not the definition of a plugin.
+/// A plugin definition is invalid.
 #[derive(Debug, thiserror::Error)]
 pub enum DefinitionError {
     /// The text is not YAML.
@@ -56,7 +56,7 @@ pub enum DefinitionError {
     Type {
         /// The key at the top of the file.
         key: &'static str,
-        /// What was found and expected.
+        /// The actual and the expected type.
         why: String,
     },
     /// The plugin's driver is unknown.
@@ -73,9 +73,9 @@ impl Definition {
     /// Reads the first document of a text, as Sonobuoy does.
     ///
     /// # Errors
-    /// When it is no plugin.
+    /// If the text is not a valid plugin definition.
     pub fn parse(text: &str) -> Result<Self, DefinitionError> {
-        // The lines around a mistake may have secrets.
+        // Disable snippets, because the lines around an error may contain secrets.
         let options = serde_saphyr::options! {
             legacy_octal_numbers: true, duplicate_keys: DuplicateKeyPolicy::LastWins, with_snippet: false,
         };
@@ -113,7 +113,7 @@ impl Definition {
         self.config.driver.eq_ignore_ascii_case("daemonset")
     }
 
-    /// Whether the plugin's pods are in the network of their nodes.
+    /// Whether the plugin's pods use the host network.
     #[must_use]
     pub fn has_host_network(&self) -> bool {
         self.pod["hostNetwork"] == true || self.pod.is_null() && self.is_daemon_set()
@@ -125,7 +125,7 @@ impl Definition {
         self.container["image"].as_str().unwrap_or_default()
     }
 
-    /// Sets a variable in all of its containers. An empty value removes it.
+    /// Sets an environment variable in all of the plugin's containers. An empty value removes it.
     pub fn set_variable(&mut self, name: &str, value: &str) {
         let others = self.pod.get_mut("containers").and_then(Value::as_array_mut);
         for container in others.into_iter().flatten().chain([&mut self.container]) {
@@ -133,7 +133,7 @@ impl Definition {
             let index = variables.iter().position(|variable| variable["name"] == name).unwrap_or(0);
             variables.retain(|variable| variable["name"] != name);
             if !value.is_empty() {
-                // Others can only refer to the variables before them.
+                // Keep the position, because a variable can only reference earlier ones.
                 variables.insert(index, json!({"name": name, "value": value}));
             }
         }
@@ -150,7 +150,7 @@ impl Definition {
 
 impl fmt::Debug for Definition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The rest may have secrets.
+        // The other fields may contain secrets.
         f.debug_struct("Definition").field("config", &self.config).finish_non_exhaustive()
     }
 }
@@ -190,7 +190,7 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// The list under a key of an object. It is made if it is missing.
+/// The array under `key`, which is created if it is missing.
 pub(super) fn array_mut<'a>(object: &'a mut Value, key: &str) -> &'a mut Vec<Value> {
     if !object[key].is_array() {
         object[key] = json!([]);

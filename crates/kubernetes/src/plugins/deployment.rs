@@ -1,4 +1,4 @@
-//! Creates and removes what the pods of a plugin need in a cluster: a namespace, a ConfigMap, and a Secret.
+//! Creates and deletes the supporting objects of a plugin's pods: a namespace, a ConfigMap, and a Secret.
 
 use k8s_openapi::api::core::v1::{ConfigMap, Node, PodSpec, Secret, ServiceAccount};
 use kube::api::ListParams;
@@ -12,8 +12,8 @@ use crate::client::{Cluster, ClusterError, read};
 use crate::pods::namespace::allow_privileged_pods;
 use crate::pods::{RunNamespace, RunPods};
 
-/// Creates the namespace for plugins, unless it is there. As in Sonobuoy, their pods may be privileged, and their
-/// service account may do everything. [`RunPods::remove`] removes it.
+/// Creates the namespace for plugins, unless it exists. As in Sonobuoy, their pods may be privileged, and their service
+/// account is cluster-admin. [`RunPods::remove`] deletes it.
 ///
 /// # Errors
 /// If the cluster refuses it.
@@ -21,7 +21,7 @@ pub async fn create_namespace(pods: &RunPods) -> Result<(), ClusterError> {
     let mut namespace = pods.run_namespace().namespace();
     allow_privileged_pods(&mut namespace);
     pods.create_namespace(namespace, SERVICE_ACCOUNT_NAME).await?;
-    // A controller makes this one, but the first pod may come earlier.
+    // A controller also creates the default service account, but possibly after the first pod.
     let accounts =
         Api::<ServiceAccount>::namespaced(pods.client(), &pods.run_namespace().namespace);
     pods.create_or_get(accounts, json!({"metadata": {"name": "default"}}), "service account")
@@ -62,7 +62,7 @@ impl PluginDeployment {
         Ok(names.into_iter().flatten().collect())
     }
 
-    /// Creates the plugin's ConfigMap and the Secret with the logins for its images, if it has any.
+    /// Creates the plugin's ConfigMap and image pull Secret, if it needs them.
     ///
     /// # Errors
     /// If the cluster refuses it.

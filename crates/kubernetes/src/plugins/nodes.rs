@@ -5,7 +5,7 @@ use k8s_openapi::api::core::v1::{
 };
 use kube::ResourceExt as _;
 
-/// Whether a node has the labels that a pod asks for, and no taint that keeps it away.
+/// Whether the node matches the pod's selectors and affinity, and the pod tolerates the node's taints.
 pub(super) fn can_run_on_node(pod: &PodSpec, node: &Node) -> bool {
     let (labels, name) = (node.labels(), node.name_any());
     let is_met = |term: &NodeSelectorTerm| {

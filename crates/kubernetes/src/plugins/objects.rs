@@ -10,13 +10,13 @@ use super::sidecar::{self, RESULTS_DIR};
 use crate::pods::RunNamespace;
 use crate::pods::pull_secret::PullSecret;
 
-/// The service account that definitions name.
+/// The service account name that Sonobuoy plugins expect.
 pub(super) const SERVICE_ACCOUNT_NAME: &str = "sonobuoy-serviceaccount";
 
 /// Where containers find the files of `config-map`.
 const CONFIG_DIR: &str = "/tmp/sonobuoy/config";
 
-/// The variable with the release, which also stands for it in the name of an image.
+/// The environment variable with the Kubernetes release. It is also expanded in image names.
 const RELEASE_VARIABLE: &str = "SONOBUOY_K8S_VERSION";
 
 /// The port for progress updates.
@@ -25,7 +25,7 @@ const PROGRESS_PORT: u16 = 8099;
 /// How much longer than its time limit a pod lives, so that a resumed run can still get its results.
 const RESUME_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
-/// The taints that the pods of every DaemonSet tolerate, behind `node.kubernetes.io/`.
+/// The taints that every DaemonSet pod tolerates, without the prefix `node.kubernetes.io/`.
 const TOLERATED_TAINTS: [&str; 7] = [
     "not-ready",
     "unreachable",
@@ -36,7 +36,7 @@ const TOLERATED_TAINTS: [&str; 7] = [
     "network-unavailable",
 ];
 
-/// What a run adds to a definition.
+/// The run-specific settings of a plugin.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The target that the plugin runs for.
@@ -47,13 +47,13 @@ pub struct Settings {
     pub sidecar_image: String,
     /// How long the plugin may take.
     pub timeout: Duration,
-    /// How many earlier plugins run at the same time in the network of their nodes. Each needs a port of its own.
+    /// The plugin's index among concurrent plugins that use the host network. Each needs its own port.
     pub position: u16,
-    /// Logins for its images.
+    /// Registry credentials for the plugin's images.
     pub secret: Option<PullSecret>,
 }
 
-/// A plugin in one run on one cluster.
+/// Builds a plugin's manifests for one run on one cluster.
 #[derive(Clone, Debug)]
 pub(super) struct PluginManifests {
     pub(super) definition: Definition,
@@ -93,7 +93,8 @@ impl PluginManifests {
         format!("{}-{digest}", multibeam_text::cut(&plugin.replace('.', "-"), 50))
     }
 
-    /// The name of the plugin's ConfigMap: Sonobuoy's, unless others use the namespace too.
+    /// The name of the plugin's ConfigMap. It is the same as in Sonobuoy if the run owns the namespace, and unique to
+    /// the run otherwise.
     pub(super) fn config_map_name(&self) -> String {
         if self.run_namespace.own {
             format!("plugin-{}-cm", self.definition.config.plugin_name)
@@ -127,7 +128,7 @@ impl PluginManifests {
     pub(super) fn pod(&self, node: Option<&str>) -> Value {
         let Settings { release, sidecar_image, timeout, position, secret, .. } = &self.settings;
         let mut definition = Definition { pod: self.pod_spec(), ..self.definition.clone() };
-        // Pods in the network of a node share its ports.
+        // Pods on the host network share the node's ports.
         let port = PROGRESS_PORT + if definition.has_host_network() { *position } else { 0 };
         definition.container["image"] =
             json!(definition.image().replace(&format!("${RELEASE_VARIABLE}"), release));
@@ -169,7 +170,7 @@ impl PluginManifests {
         if secret.is_some() {
             array_mut(&mut spec, "imagePullSecrets").push(json!({"name": self.object_name(None)}));
         }
-        // A plugin that has ended must not start again, and write over its results.
+        // A finished plugin must not restart and overwrite its results.
         if spec["restartPolicy"] != "OnFailure" {
             spec["restartPolicy"] = json!("Never");
         }

@@ -1,4 +1,5 @@
-//! One pod of a plugin: starting it, waiting for it, getting its results, and removing it.
+//! Runs one pod of a Sonobuoy plugin: starts the pod, waits for it, fetches its results through a sidecar container,
+//! and deletes it.
 
 use std::io::{self, Write};
 use std::time::Duration;
@@ -17,7 +18,7 @@ use crate::diagnosis::doctor::node::NodeView;
 use crate::observe::inspect::{LogOptions, pod_log};
 use crate::pods::exec::{self, ExecOutcome};
 
-/// The most bytes of the results of a pod, compressed.
+/// The size limit for a pod's compressed results.
 const MAX_PACKED_BYTES: u64 = 4 << 30;
 
 /// How many MiB of the results one command sends. If a connection breaks, only this part is sent again.
@@ -27,29 +28,30 @@ const PART_MIB: u64 = 4;
 const LOG_LIMITS: LogOptions =
     LogOptions { previous: false, since: None, lines: 100_000, bytes: 8 << 20 };
 
-/// How long other containers have to take the file `done` away, as in Sonobuoy.
+/// How long the `done` file must exist before the plugin counts as finished. As in Sonobuoy, other containers may
+/// remove the file meanwhile.
 const DONE_DELAY: Duration = Duration::from_secs(5);
 
 /// How long the API server or the pod may be out of reach.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
-/// How long the other containers may go on after one has failed.
+/// How long the other containers may keep running after one has failed.
 const AFTER_FAILURE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// How long it may take to look into a pod, to read a part of its results, and to pack them.
+/// Timeouts for the sidecar commands that poll the status, read a part of the results, and pack them.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(20);
 const READ_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 const PACK_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 
-/// The pause after something has not worked, and between looks at a pod that is deleted.
+/// The delay between retries, and between polls of a terminating pod.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
 
-/// How much longer than its grace period a deleted pod is waited for. After that, its node is taken for lost.
+/// How long to wait for a deleted pod beyond its grace period. After that, its node is assumed to be lost.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Why a pod has no results.
 #[derive(Debug, thiserror::Error)]
 pub enum PluginPodError {
-    /// The pod is gone, and another one may do better.
+    /// The pod or its node was lost. A new pod may succeed.
     #[error("{0}")]
     Lost(String),
     /// The plugin does not work.
@@ -63,21 +65,21 @@ pub enum PluginPodError {
     Write(#[from] io::Error),
 }
 
-/// What a pod is doing.
+/// A status update from a plugin's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PluginPodEvent {
     /// The pod is starting. The text says what it waits for.
     Starting(String),
     /// Something keeps the pod from starting.
     Stuck(String),
-    /// The plugin runs, and has said this about its progress.
+    /// The plugin is running. Holds its latest progress message, if any.
     Running(Option<String>),
 }
 
 /// Which files to get from a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PluginResultFiles {
-    /// The files that the plugin names in its file `done`. Without that, all.
+    /// The files that the plugin names in its `done` file, or all files if there is none.
     Named,
     /// All files in the results directory.
     All,
@@ -99,18 +101,18 @@ impl<'a> PluginPod<'a> {
         Self { deployment, node, name: deployment.manifests.object_name(node) }
     }
 
-    /// Creates the pod unless it is there, and waits until its results are ready. It is looked at more and more
-    /// rarely, and never more often than `min_interval` allows.
+    /// Creates the pod unless it exists, and waits until its results are ready. The polling interval grows over time,
+    /// and is at least `min_interval`.
     ///
     /// # Errors
-    /// When it will have no results.
+    /// If the pod fails or is lost.
     pub async fn run(
         &self,
         min_interval: Duration,
         mut on_event: impl FnMut(PluginPodEvent),
     ) -> Result<(), PluginPodError> {
         let PluginDeployment { pods, manifests, .. } = self.deployment;
-        // As a `Pod` it would lose the fields that are newer than this program.
+        // The typed `Pod` would drop fields that are newer than this binary.
         let kind = ApiResource::erase::<Pod>(&());
         let api = Api::<DynamicObject>::namespaced_with(
             pods.client(),
@@ -163,7 +165,7 @@ impl<'a> PluginPod<'a> {
         }
     }
 
-    /// Writes files of the pod as a tar archive with gzip.
+    /// Downloads the pod's result files into `out`, as a gzipped tar archive.
     ///
     /// # Errors
     /// When they are too large, or do not arrive whole.
@@ -224,7 +226,7 @@ impl<'a> PluginPod<'a> {
         logs
     }
 
-    /// Deletes the pod, and waits until it is gone. Its containers get `grace` to end.
+    /// Deletes the pod, and waits until it no longer exists. Its containers get `grace` to exit.
     ///
     /// # Errors
     /// If the cluster refuses it.
@@ -258,7 +260,7 @@ impl<'a> PluginPod<'a> {
         pods.with_context("read the pod of a plugin", pods.api().get_opt(&self.name)).await
     }
 
-    /// How far the pod is, and its node. An API server may be gone for a while.
+    /// Reads the pod's stage and node. Retries while the API server is temporarily unavailable.
     async fn read_stage(&self) -> Result<(PluginPodStage, Option<String>), ClusterError> {
         let deadline = Instant::now() + UNREACHABLE_TIMEOUT;
         loop {
@@ -277,7 +279,7 @@ impl<'a> PluginPod<'a> {
         }
     }
 
-    /// Fails if a node is known to be lost. Its pods seem to run for minutes after that.
+    /// Fails if the node is deleted or not ready. Its pods still appear as running for minutes after that.
     async fn check_node(&self, node: Option<&str>) -> Result<(), PluginPodError> {
         let (Some(node), pods) = (node, &self.deployment.pods) else { return Ok(()) };
         let current =
@@ -291,7 +293,8 @@ impl<'a> PluginPod<'a> {
         }
     }
 
-    /// What a script with these arguments prints in the sidecar. It is tried again for as long as the pod lives.
+    /// Runs the script `args[0]` in the sidecar with the remaining arguments, and returns its output. Retries for a
+    /// limited time, unless the pod is lost.
     async fn exec_in_sidecar(
         &self,
         args: &[&str],

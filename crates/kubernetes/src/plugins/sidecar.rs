@@ -1,4 +1,5 @@
-//! The container beside a plugin that takes its progress updates and keeps its results, and the scripts that run in it.
+//! The sidecar container that receives a Sonobuoy plugin's progress updates and holds its results, and the scripts that
+//! run in it. A plugin signals completion by writing the path of its results to a file called `done`.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -12,10 +13,10 @@ pub(super) const RESULTS_DIR: &str = "/tmp/sonobuoy/results";
 /// The sidecar's working directory.
 const WORK_DIR: &str = "/run/multibeam";
 
-/// A user without rights, for pods that must not have root.
+/// An unprivileged user, for pods that must not run as root.
 const NONROOT_UID: u32 = 65532;
 
-/// Takes progress updates, and waits. Not every busybox can listen on loopback alone.
+/// Listens for progress updates until it is terminated. Not every busybox can bind to loopback only.
 const START_SCRIPT: &str = r#"trap 'kill $server; exit 0' TERM
 cd "$WORK"
 printf '%s\n' "$1" > answer
@@ -38,8 +39,8 @@ printf 'HTTP/1.1 200 OK\r\nContent-Length: 0\r\nConnection: close\r\n\r\n'"#;
 pub(super) const STATUS_SCRIPT: &str = r#"if [ -e "$RESULTS_DIR/done" ]; then echo done; else echo; fi
 cat "$WORK/progress" 2> /dev/null || true"#;
 
-/// Packs the regular files of the results, and prints the size and the path of the archive. With the argument
-/// `named`, these are the ones that `done` names.
+/// Packs the regular files of the results, and prints the size and the path of the archive. With the argument `named`,
+/// packs only the path that is written in the `done` file.
 pub(super) const PACK_SCRIPT: &str = r#"set -e
 fail() { echo "$*" >&2; exit 1; }
 cd "$RESULTS_DIR"
@@ -69,7 +70,7 @@ pub(super) const READ_SCRIPT: &str = r#"dd if="$WORK/$1" bs=1M skip=$2 count=$3"
 pub(super) fn container(image: &str, port: u16, pod: &Value, main: &Value) -> (Value, Value) {
     let mut security = json!({"allowPrivilegeEscalation": false});
     let pod_security = &pod["securityContext"];
-    // As root it can read the files of any user.
+    // Prefer root, which can read the result files of any user.
     if pod_security["runAsNonRoot"] == true || main["securityContext"]["runAsNonRoot"] == true {
         let users = [&main["securityContext"]["runAsUser"], &pod_security["runAsUser"]];
         security["runAsUser"] =
@@ -106,7 +107,7 @@ struct Update {
     failures: Option<Vec<String>>,
 }
 
-/// Reads what [`STATUS_SCRIPT`] prints: whether the plugin is done, and its progress in words.
+/// Parses the output of [`STATUS_SCRIPT`] into whether the plugin is done, and a progress message.
 pub(super) fn parse_status(output: &[u8]) -> (bool, Option<String>) {
     let output = String::from_utf8_lossy(output);
     let (first, update) = output.split_once('\n').unwrap_or_default();

@@ -10,22 +10,22 @@ use crate::pods::state::{
     terminated_state, unscheduled_condition, waiting_reason_and_message, with_details,
 };
 
-/// How long a node may try to get an image or to make a container. A busy registry may need several tries.
+/// How long a node may retry pulling an image or creating a container. A busy registry may need several attempts.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2 * 60);
 
 /// How long a pod may wait for a node. An autoscaler may add one.
 const SCHEDULING_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// How long a pod may take to start without a sign of trouble, its images included.
+/// How long a pod without errors may take to start, including image pulls.
 const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// How often a container may start again, as in Sonobuoy.
+/// How often a container may restart, as in Sonobuoy.
 const MAX_RESTARTS: i32 = 2;
 
-/// How far the pod of a plugin has got.
+/// The lifecycle stage of a plugin's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum PluginPodStage {
-    /// The pod has not started, and is given up after `timeout`. If it is `stuck`, the user should know why.
+    /// The pod has not started, and is abandoned after `timeout`. `stuck` means that an error blocks the start.
     Waiting { why: String, timeout: Duration, stuck: bool },
     /// The sidecar runs, so results can be fetched.
     Started {
@@ -34,7 +34,7 @@ pub(super) enum PluginPodStage {
         /// How a container of the plugin has failed.
         failure: Option<String>,
     },
-    /// The pod is gone, and not through the plugin's fault.
+    /// The pod was deleted or evicted, or its sidecar exited. The plugin is not at fault.
     Lost(String),
     /// The pod will have no results.
     Failed(String),
@@ -77,7 +77,7 @@ pub(super) fn plugin_pod_stage(pod: &Pod) -> PluginPodStage {
     PluginPodStage::Started { is_running, failure: plugin().find_map(failure) }
 }
 
-/// The stage of a pod that waits for a node, or for containers that show no trouble.
+/// The stage of a pod that is unscheduled, or whose containers are starting normally.
 fn not_started(
     status: &PodStatus,
     init: &[ContainerStatus],
@@ -132,7 +132,7 @@ fn cannot_start(container: &ContainerStatus) -> Option<PluginPodStage> {
     Some(PluginPodStage::Waiting { why, timeout: RETRY_TIMEOUT, stuck: true })
 }
 
-/// How a container has failed, unless it gets another try.
+/// Describes a container's failure, unless it will be restarted.
 fn final_failure(container: &ContainerStatus, pod_restarts_it: bool) -> Option<String> {
     if pod_restarts_it && container.restart_count <= MAX_RESTARTS {
         return None;

@@ -1,4 +1,5 @@
-//! What worker pods do when their run never reconnects: the last one removes the namespace of the run.
+//! Lets worker pods clean up after themselves if `multibeam run` disconnects and never returns. Each pod marks itself
+//! as abandoned, and the last pod to do so deletes the run's namespace.
 
 use k8s_openapi::api::core::v1::{Namespace, Pod};
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams};
@@ -9,10 +10,10 @@ use super::objects::MANAGED_BY;
 use super::state::{Progress, progress};
 use crate::client::{Cluster, ClusterError, RetryBudget};
 
-/// The annotation of pods whose workers nobody needs.
+/// The annotation on pods whose workers are no longer needed.
 const ABANDONED_ANNOTATION: &str = "multibeam.dev/abandoned";
 
-/// The pod of this worker, in a namespace that was made for its run.
+/// The pod that this worker runs in, in a namespace created for its run.
 #[derive(Clone, Debug)]
 pub struct OwnPod {
     cluster: Cluster,
@@ -27,8 +28,8 @@ impl OwnPod {
         Self { cluster, namespace: namespace.to_owned(), name: name.to_owned() }
     }
 
-    /// Notes in the pod that nobody needs its worker. If that is true for all workers of the namespace, the
-    /// namespace is deleted, with everything in it. Returns whether it was.
+    /// Annotates the pod as abandoned. If no worker in the namespace is needed any more, deletes the namespace and
+    /// returns true.
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.
@@ -49,7 +50,7 @@ impl OwnPod {
         connection.with_context("delete the namespace of this run", deleted).await.map(|_| true)
     }
 
-    /// Takes back what [`OwnPod::mark_abandoned`] has noted.
+    /// Removes the annotation that [`OwnPod::mark_abandoned`] has set.
     ///
     /// # Errors
     /// If the cluster does not answer, or refuses it.

@@ -1,4 +1,4 @@
-//! Makes a kubeconfig from the credentials that Kubernetes gives to the programs in a pod.
+//! Generates a kubeconfig from a pod's service account credentials.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -38,9 +38,8 @@ pub enum AccountError {
     },
 }
 
-/// Writes a kubeconfig for the service account of this pod into `directory`, for this program and for the
-/// suite, whose specs call kubectl. `credentials` is the directory with the token, and `variable` reads the
-/// environment.
+/// Writes a kubeconfig for this pod's service account into `directory`, for `multibeam` and for the suite, whose specs
+/// call kubectl. `credentials` is the directory with the token, and `variable` reads the environment.
 ///
 /// # Errors
 /// If this is not a pod, or the file cannot be written.

@@ -1,4 +1,4 @@
-//! Reads and compresses the `multibeam` program, so that it can be copied into worker pods.
+//! Reads and compresses the `multibeam` binary, so that it can be copied into worker pods.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -13,18 +13,19 @@ use tokio::sync::OnceCell;
 
 use crate::diagnosis::host::{Executable, LAUNCHER_SCRIPT, LIBRARY_DIR};
 
-/// The name under which the program, or the script that starts it, is tried in a pod.
+/// The temporary name of the binary, or its launcher script, until it has been tested in the pod.
 const STAGING_NAME: &str = "new";
 
-/// A program for Linux that can be copied into pods.
+/// A Linux binary that can be copied into pods.
 #[derive(Debug)]
 pub struct Program {
     executable: Executable,
     /// The architecture that it is for, as Kubernetes calls it.
     pub architecture: &'static str,
-    /// The compressed program. Compressing takes a while, so it waits until the first pod needs it.
+    /// The compressed binary. Compression is slow, so it is deferred until the first pod needs it.
     compressed: OnceCell<CompressedFile>,
-    /// The compressed libraries, made when the program first fails to start with those of a pod.
+    /// This host's libraries, compressed. Prepared only if the binary fails to start with the libraries of a pod's
+    /// image.
     libraries: OnceCell<Vec<CompressedFile>>,
 }
 
@@ -35,7 +36,7 @@ pub(super) struct CompressedFile {
     pub(super) name: String,
     /// Compressed with gzip.
     pub(super) bytes: Bytes,
-    /// The SHA-256 of the file itself, in hex.
+    /// The SHA-256 of the uncompressed file, in hex.
     pub(super) sha256: String,
 }
 
@@ -51,7 +52,7 @@ pub enum ProgramError {
         #[source]
         source: io::Error,
     },
-    /// The program is for another system.
+    /// The binary is for another OS or architecture.
     #[error(
         "{path} is not a Linux binary for amd64 or arm64, which worker pods need (hint: name one with \
          pods.program in the run file)"
@@ -63,7 +64,7 @@ pub enum ProgramError {
 }
 
 impl Program {
-    /// The program in a file.
+    /// The binary at `path`.
     ///
     /// # Errors
     /// If it cannot be read, or cannot run in a pod.
@@ -71,7 +72,7 @@ impl Program {
         Self::new(Executable::at(path))
     }
 
-    /// The running program.
+    /// The current process's binary.
     ///
     /// # Errors
     /// As [`Program::at`].
@@ -94,7 +95,7 @@ impl Program {
         })
     }
 
-    /// The program, compressed.
+    /// The compressed binary.
     pub(super) async fn compressed(&self) -> Result<&CompressedFile, ProgramError> {
         let work = |binary: &Executable| {
             compress_file(STAGING_NAME.to_owned(), &std::fs::read(binary.file())?)
@@ -102,7 +103,7 @@ impl Program {
         self.compressed.get_or_try_init(|| self.run_blocking(work)).await
     }
 
-    /// The program's loader and libraries from this host, and the script that starts it with them. Empty if it is static, or
+    /// The binary's loader and libraries from this host, and its launcher script. Empty if the binary is static, or
     /// does not run on this host either.
     pub(super) async fn libraries(&self) -> Result<&[CompressedFile], ProgramError> {
         let work = |binary: &Executable| {

@@ -10,24 +10,24 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::objects::WORKER_CONTAINER_NAME;
 
-/// How much input or output is on its way at once.
+/// The buffer size for standard input and output.
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// How much of a command's standard error is kept.
 const MAX_STDERR_BYTES: u64 = 4 << 10;
 
-/// How a command has ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum ExecOutcome {
     /// The exit status was 0.
     Succeeded,
-    /// The command failed. This is the beginning of what it wrote to standard error.
+    /// Holds the start of the command's standard error.
     Failed(String),
-    /// Nobody knows: the connection broke.
+    /// The connection broke before the exit status arrived.
     Unknown,
 }
 
-/// Runs a command in a worker's pod. It must know the length of `input`: an older API server cannot signal the end.
+/// Runs a command in a worker's pod. The command must know the length of `input`, because older API servers cannot
+/// signal EOF.
 pub(super) async fn run_with_input(
     pods: &Api<Pod>,
     pod: &str,
@@ -46,9 +46,9 @@ pub(super) async fn run_with_input(
         return Ok(ExecOutcome::Unknown);
     };
     let write = async {
-        // If the command has ended, its status says more than this error.
+        // If the command has exited, its status is more informative than this error.
         let _ = stdin.write_all(&input).await;
-        // Closing it could close the whole connection.
+        // Keep stdin open, because closing it could close the whole connection.
         std::future::pending::<()>().await;
     };
     let read_output = read_head(stderr, MAX_STDERR_BYTES);
@@ -62,7 +62,7 @@ pub(super) async fn run_with_input(
     }
 }
 
-/// Runs a command in a container, and gives the first `max_bytes` bytes of its standard output.
+/// Runs a command in a container, and returns the first `max_bytes` of its standard output.
 pub(crate) async fn capture_output(
     pods: &Api<Pod>,
     pod: &str,
@@ -85,8 +85,8 @@ pub(crate) async fn capture_output(
     })
 }
 
-/// Waits for the status of a command, and for the end of its output. If the connection breaks, `kube` gives up the status
-/// but never ends the output, so this gives `None` at once.
+/// Returns `None` as soon as the connection breaks. In that case, `kube` drops the status but never closes the output
+/// streams.
 async fn join_status_and_output<T>(
     status: impl Future<Output = Option<Status>>,
     output: impl Future<Output = T>,
@@ -94,11 +94,11 @@ async fn join_status_and_output<T>(
     try_join(async { status.await.ok_or(()) }, async { Ok(output.await) }).await.ok()
 }
 
-/// Reads a stream to its end, and keeps the first `max_bytes` bytes.
+/// Reads a stream to its end, and keeps the first `max_bytes`.
 async fn read_head(mut stream: impl AsyncRead + Unpin, max_bytes: u64) -> Vec<u8> {
     let mut kept = Vec::new();
     let _ = (&mut stream).take(max_bytes).read_to_end(&mut kept).await;
-    // A command that nobody listens to does not end.
+    // Drain the rest, or the command would block on a full pipe.
     let _ = tokio::io::copy(&mut stream, &mut tokio::io::sink()).await;
     kept
 }

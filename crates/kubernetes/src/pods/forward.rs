@@ -1,4 +1,4 @@
-//! Connections through the API server to pods that can replace each other.
+//! Port-forwards through the API server to any of a set of replica pods.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -10,13 +10,13 @@ use tokio::io::DuplexStream;
 
 use crate::client::{Cluster, ClusterError, RetryBudget};
 
-/// The pods with some labels. Unlike `kubectl port-forward`, each connection chooses its pod anew.
+/// The pods that match a label selector. Unlike with `kubectl port-forward`, each connection chooses a pod again.
 #[derive(Clone, Debug)]
 pub struct ReplicaForwarder {
     cluster: Cluster,
     namespace: String,
     labels: ListParams,
-    /// How many connections were tried.
+    /// The number of connection attempts, for round-robin selection.
     turn: Arc<AtomicUsize>,
 }
 
@@ -28,7 +28,7 @@ impl ReplicaForwarder {
         Self { cluster, namespace, labels, turn: Arc::default() }
     }
 
-    /// Whether there are any, running or not.
+    /// Whether any pod matches, running or not.
     ///
     /// # Errors
     /// If the cluster does not list them.
@@ -59,14 +59,14 @@ impl ReplicaForwarder {
         Ok(self.cluster.connection.with_context(&operation, api.list(&self.labels)).await?.items)
     }
 
-    /// It does not retry: the next connection may find a better pod.
+    /// A client without retries, because the next connection may choose a healthier pod.
     fn api(&self) -> Api<Pod> {
         Api::namespaced(self.cluster.connection.client(RetryBudget::None), &self.namespace)
     }
 }
 
-/// Pods that are ready take turns, because one on a lost node still looks ready for a while. If
-/// there are none, the running ones do: they can say why they are not ready.
+/// Picks a ready pod round-robin, because one on a lost node still looks ready for a while. Falls back to running pods,
+/// which can report why they are not ready.
 fn choose(pods: &[Pod], turn: usize) -> Option<&Pod> {
     let running = pods.iter().filter(|pod| {
         let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());

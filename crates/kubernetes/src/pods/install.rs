@@ -1,4 +1,4 @@
-//! Copies the program into a pod. If it does not start with the libraries of the image, it gets those of this host.
+//! Copies the `multibeam` binary into a pod. If it cannot start with the image's libraries, this host's are copied too.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,19 +11,19 @@ use super::exec::{self, ExecOutcome};
 use super::lifecycle::{PodError, RunPods};
 use crate::client::ClusterError;
 
-/// A file that the suite needs has its absolute path on the user's host below this directory of a pod.
+/// The pod directory for the suite's input files. Each file's absolute path on the user's host is appended to it.
 pub const INPUTS: &str = "/run/multibeam/inputs";
 
 /// How long it may take to copy a file into a pod.
 const COPY_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
-/// How long each of the other commands may take.
+/// The timeout for commands that copy no file.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How often the installation begins if the connection breaks, or a command takes too long.
+/// How often to attempt the installation if the connection breaks or a command times out.
 const MAX_ATTEMPTS: u32 = 3;
 
-/// Succeeds if the program is in the pod already.
+/// Succeeds if the binary is already in the pod.
 const IS_INSTALLED_SCRIPT: &str = "test -x multibeam";
 
 /// Unpacks a file from standard input and checks that it is complete. The arguments are its packed size, its
@@ -33,20 +33,20 @@ head -c "$1" | gzip -dc > "$3"
 echo "$2  $3" | sha256sum -c - > /dev/null
 chmod 755 "$3""#;
 
-/// Checks that the program runs here, and gives it the name that the pod waits for.
+/// Checks that the binary runs, and renames it to the name that the pod's entrypoint waits for.
 const ACTIVATE_SCRIPT: &str = "./new --version > /dev/null\nmv new multibeam";
 
-/// Moves the program to where its libraries will be.
+/// Moves the binary into the library directory.
 const MOVE_TO_LIBRARIES_SCRIPT: &str = "mkdir -p multibeam.lib\nmv new multibeam.lib/multibeam";
 
-/// A script, and the file that it gets.
+/// A script, and the file for its standard input.
 type Step<'a> = (&'static str, Option<&'a CompressedFile>);
 
 impl RunPods {
-    /// Copies the program into a running pod, where it starts by itself. Does nothing if it is there.
+    /// Copies the binary into a running pod, whose entrypoint then starts it. Does nothing if it is already installed.
     ///
     /// # Errors
-    /// If it does not run there, or the connection breaks again and again.
+    /// If the binary does not run in the pod, or the connection breaks repeatedly.
     pub async fn install(&self, pod: &str, image: &str, binary: &Program) -> Result<(), PodError> {
         self.install_with(pod, image, binary, &BTreeMap::new()).await
     }

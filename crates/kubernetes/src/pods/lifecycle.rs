@@ -1,4 +1,4 @@
-//! Creates the pods of a run, connects to them, and removes them.
+//! Creates a run's worker pods in the cluster under test, connects to them, and deletes them.
 
 use std::fmt::Debug;
 use std::time::Duration;
@@ -26,16 +26,15 @@ use crate::diagnosis::doctor::node::NodeView;
 /// How long a pod may take to start, its image included.
 const START_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
-/// How long a node may try to get the image. A busy registry may need several tries.
+/// How long a node may retry the image pull. A busy registry may need several attempts.
 const PULL_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a connection to a pod may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// How much longer than their grace period pods may take to end.
+/// How long to wait for pods to terminate, beyond their grace period.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How often pods are looked at while something is expected of them.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Why worker pods cannot be started.
@@ -61,13 +60,13 @@ pub enum PodError {
         cluster: String,
         /// The pod.
         pod: String,
-        /// What the pod's status says.
+        /// The reason, from the pod's status.
         why: String,
     },
-    /// The program cannot be read.
+    /// The worker binary cannot be read.
     #[error(transparent)]
     Program(#[from] ProgramError),
-    /// The program does not run in the pod.
+    /// The worker binary does not run in the pod.
     #[error(
         "cluster `{cluster}`: cannot start multibeam in the image {image}: {why} (hint: the image needs sh, \
          gzip, and sha256sum, as the official conformance image has them; a static binary runs in any image)"
@@ -77,7 +76,7 @@ pub enum PodError {
         cluster: String,
         /// The pod's image.
         image: String,
-        /// What the pod says.
+        /// The error output from the pod.
         why: String,
     },
 }
@@ -109,10 +108,10 @@ impl RunPods {
         &self.run_namespace
     }
 
-    /// Creates everything that the pods need, unless it is there.
+    /// Creates the namespace, service account, and binding for the pods, unless they exist.
     ///
     /// # Errors
-    /// If the cluster refuses it. Without a namespace of its own: if that lacks the service account.
+    /// If the cluster rejects a request, or a user-supplied namespace lacks the service account.
     pub async fn prepare(&self) -> Result<(), PodError> {
         let run_namespace = &self.run_namespace;
         if !run_namespace.own {
@@ -123,7 +122,7 @@ impl RunPods {
                 (self.cluster.name().to_owned(), run_namespace.namespace.clone());
             return match self.with_context("read the service account of the workers", account).await
             {
-                // If it is missing, the first pod is refused.
+                // If the account is unreadable and missing, creating the first pod fails instead.
                 Ok(Some(_)) | Err(ClusterError::Forbidden { .. }) => Ok(()),
                 Ok(None) => Err(PodError::NotPrepared { cluster, namespace }),
                 Err(error) => Err(error.into()),
@@ -132,7 +131,7 @@ impl RunPods {
         Ok(self.create_namespace(run_namespace.namespace(), ACCOUNT).await?)
     }
 
-    /// Creates this namespace, and in it a service account with this name that may do everything.
+    /// Creates the namespace, with a service account called `name` that is bound to cluster-admin.
     pub(crate) async fn create_namespace(
         &self,
         namespace: Value,
@@ -159,7 +158,7 @@ impl RunPods {
         Ok(())
     }
 
-    /// The pods of this run, with those that have ended.
+    /// Lists this run's pods, including terminated ones.
     ///
     /// # Errors
     /// If the cluster does not list them.
@@ -170,16 +169,17 @@ impl RunPods {
         Ok(listed.iter().map(WorkerPodSummary::from_pod).collect())
     }
 
-    /// Creates the pod of a worker, unless it exists, and returns its name.
+    /// Creates the pod of a worker, unless it exists, and returns its name. `start` is 1 for the worker's first pod, 2
+    /// for its replacement, and so on.
     ///
     /// # Errors
     /// If the cluster refuses it.
     pub async fn create(&self, worker: &WorkerPod, start: u32) -> Result<String, ClusterError> {
-        // A user without the right to list nodes gets any of them.
+        // Without permission to list nodes, no node is avoided.
         let nodes = Api::<Node>::all(self.client());
         let nodes = self.with_context("list the nodes", nodes.list(&ListParams::default())).await;
         let nodes = nodes.map(|list| list.items).unwrap_or_default();
-        // Room matters only beside tainted nodes, and a large cluster has many pods.
+        // Listing all pods is expensive, and free capacity matters only if some nodes are tainted.
         let has_taints =
             nodes.iter().any(|node| node.spec.as_ref().is_some_and(|spec| spec.taints.is_some()));
         let requested =
@@ -197,7 +197,7 @@ impl RunPods {
             self.create_or_get(self.api(), pod, "worker pod").await?.uid().unwrap_or_default();
         let name = self.run_namespace.pod_name(worker.number, start);
         if let Some(secret) = &worker.secret {
-            // The pod waits for it.
+            // The pod does not start until its Secret exists.
             let secrets = Api::<Secret>::namespaced(self.client(), &self.run_namespace.namespace);
             let secret = serde_json::from_value(self.run_namespace.secret(secret, &name, &uid));
             let (params, secret) = (PostParams::default(), secret.expect("a test reads it"));
@@ -211,7 +211,7 @@ impl RunPods {
         Ok(name)
     }
 
-    /// Deletes one pod, and does not wait for its end.
+    /// Deletes one pod, without waiting for it to terminate.
     ///
     /// # Errors
     /// If the cluster refuses it.
@@ -220,8 +220,8 @@ impl RunPods {
         self.cluster.connection.delete(&self.api(), pod).await
     }
 
-    /// Waits until a pod runs, and returns the name of its node. `on_wait` gets what it waits for, whenever that
-    /// changes.
+    /// Waits until a pod is running, and returns its node's name. `on_wait` receives the reason for the wait whenever
+    /// it changes.
     ///
     /// # Errors
     /// If it has ended, or does not start in time.
@@ -264,10 +264,10 @@ impl RunPods {
         }
     }
 
-    /// How far a pod is.
+    /// Reads a pod's current state.
     ///
     /// # Errors
-    /// If the cluster does not say.
+    /// If the pod cannot be read.
     #[doc(hidden)]
     pub async fn pod_state(&self, pod: &str) -> Result<Progress, ClusterError> {
         let current = self.with_context("read a worker pod", self.api().get_opt(pod)).await?;
@@ -293,10 +293,10 @@ impl RunPods {
     /// get `grace` to clean up.
     ///
     /// # Errors
-    /// If something stays.
+    /// If a request fails.
     pub async fn remove(&self, grace: Duration) -> Result<(), ClusterError> {
         let deadline = Instant::now() + grace + DELETION_TIMEOUT;
-        // The service account has to stay until they are gone: they release the cluster with it.
+        // The service account must outlive the pods, which use it to release the run lock.
         for pod in self.pods().await? {
             self.delete_pod(&pod.name).await?;
         }

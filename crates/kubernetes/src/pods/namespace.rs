@@ -1,7 +1,7 @@
-//! The namespaces that Multibeam makes for its own pods: their names, their labels, and how they are found and deleted.
+//! Names, labels, lists, and deletes the namespaces that Multibeam creates for its own pods.
 //!
 //! The namespace for a run's workers or plugins is named after the run, so that a resumed run finds it again. A
-//! [`ScratchNamespace`] namespace has a new name each time, and lasts for one check.
+//! [`ScratchNamespace`] has a new name each time, and lasts for one check.
 
 mod scratch;
 
@@ -22,19 +22,19 @@ pub(super) fn run_namespace_name(run: &str) -> String {
     format!("multibeam-{run}").to_lowercase()
 }
 
-/// Whether Multibeam gives this name to a namespace whose label names this `run`.
+/// Whether `name` is one that Multibeam generates, given the namespace's `run` label.
 pub(crate) fn is_multibeam_namespace_name(name: &str, run: Option<&String>) -> bool {
     let suffix = run.and_then(|run| name.strip_prefix(&run_namespace_name(run)));
     suffix.is_some_and(|suffix| suffix.is_empty() || suffix.starts_with("-plugins-"))
         || ScratchPurpose::is_scratch_name(name)
 }
 
-/// The object that creates a namespace.
+/// Builds a Namespace manifest.
 pub(super) fn namespace_manifest(name: &str, labels: &BTreeMap<&str, &str>) -> Value {
     json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name, "labels": labels}})
 }
 
-/// Labels a [`namespace_manifest`] so that Pod Security admits any pod to the namespace.
+/// Labels a Namespace manifest so that Pod Security admits any pod to the namespace.
 pub(crate) fn allow_privileged_pods(manifest: &mut Value) {
     manifest["metadata"]["labels"]["pod-security.kubernetes.io/enforce"] = json!("privileged");
 }
@@ -49,7 +49,7 @@ pub(super) async fn delete(
     cluster.connection.delete(&namespaces, name).await
 }
 
-/// A namespace for worker pods, plugins, journals, or a probe.
+/// A namespace that Multibeam created: for workers, plugins, reading node journals, or probing the cluster's health.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ManagedNamespace {
@@ -57,7 +57,7 @@ pub struct ManagedNamespace {
     pub name: String,
     /// The id of its run. Namespaces for journals and probes have none.
     pub run: Option<String>,
-    /// Whether its deletion has begun.
+    /// Whether the namespace is being deleted.
     pub is_terminating: bool,
 }
 
@@ -81,7 +81,7 @@ impl ManagedNamespace {
         listing.await
     }
 
-    /// Deletes the namespace, and does not wait. Its cluster role binding belongs to it, and goes with it.
+    /// Deletes the namespace without waiting. It owns its ClusterRoleBinding, which is garbage-collected with it.
     ///
     /// # Errors
     /// If the cluster refuses it.

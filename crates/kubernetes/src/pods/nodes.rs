@@ -1,5 +1,5 @@
-//! Which nodes worker pods keep away from. They tolerate all taints, so the scheduler would also give them nodes that
-//! are lost, about to be removed, or virtual.
+//! Chooses the nodes that worker pods must avoid. The pods tolerate all taints, so the scheduler would otherwise place
+//! them on nodes that are lost, about to be removed, or virtual.
 
 use std::collections::BTreeMap;
 
@@ -8,8 +8,8 @@ use kube::ResourceExt as _;
 
 use crate::diagnosis::doctor::node::NodeView;
 
-/// The names of the nodes with these labels that are worse than others. The best are ready, untainted, and have room
-/// for the pod. Without one of those, any that is ready and not cordoned will do.
+/// Among the nodes with `labels`, returns those that are not ready or are cordoned. Tainted nodes are included if a
+/// usable node has capacity for the pod. Returns nothing if no node would remain.
 pub(super) fn nodes_to_avoid(
     nodes: Vec<Node>,
     labels: &BTreeMap<String, String>,

@@ -1,4 +1,4 @@
-//! The objects of worker pods: a namespace, a service account with its rights, and the pods.
+//! Builds the manifests for worker pods: the namespace, the service account and its ClusterRoleBinding, and the pods.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,7 +19,7 @@ pub const DIRECTORY: &str = "/run/multibeam";
 /// Where Kubernetes puts the credentials of a service account.
 pub const CREDENTIALS: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/// Where a worker has the logins for registries.
+/// The mount path of a worker's registry credentials.
 const PULL_SECRET_DIR: &str = "/run/multibeam-logins";
 
 /// The port on which a worker accepts connections. Each pod has a loopback interface of its own.
@@ -31,16 +31,16 @@ pub const RUN_LABEL: &str = "multibeam.dev/run";
 /// The label with the number of a worker, from 1.
 pub const WORKER_LABEL: &str = "multibeam.dev/worker";
 
-/// The label with the number of pods that the worker has had.
+/// The label that numbers a worker's successive pods: 1 for the first, 2 for its replacement, and so on.
 pub const START_NUMBER: &str = "multibeam.dev/start";
 
-/// The container of a worker. There may be others that somebody has put beside it.
+/// The name of the worker's container. The pod may also have injected sidecars.
 pub(super) const WORKER_CONTAINER_NAME: &str = "worker";
 
-/// The label and its value on everything that this program creates for itself.
+/// The label key and value on all objects that Multibeam creates for itself.
 pub const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "multibeam");
 
-/// A user and group without rights, as in the program's own image.
+/// An unprivileged user and group, as in Multibeam's own image.
 const NONROOT_ID: u32 = 65532;
 
 /// How long a pod may exist at most, whatever happens to its run.
@@ -49,11 +49,11 @@ const MAX_POD_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 /// How long a node may be unreachable before its worker gets another pod.
 const LOST_NODE_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How much longer than its specs a worker may take to end.
+/// The time for a worker to exit, in addition to its specs' grace period.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Waits for an hour until the program has been copied into the pod, and becomes it. Without the trap, a pod that is
-/// deleted before that would take its whole grace period to end.
+/// Waits up to an hour for the binary to be copied into the pod, and execs it. Without the trap, a pod that is deleted
+/// earlier would take its whole grace period to terminate.
 const ENTRYPOINT_SCRIPT: &str = r#"trap 'exit 143' TERM
 waited=0
 until [ -x /run/multibeam/multibeam ]; do
@@ -66,15 +66,15 @@ until [ -x /run/multibeam/multibeam ]; do
 done
 exec /run/multibeam/multibeam "$@""#;
 
-/// Where the pods of one run are in a cluster.
+/// The namespace that holds one run's pods in a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunNamespace {
     /// The run's id.
     pub run: String,
     /// The namespace.
     pub namespace: String,
-    /// Whether the namespace was made for this run and ends with it. If not, somebody else has created it, with
-    /// the service account and its rights.
+    /// Whether the namespace is created for this run and deleted with it. Otherwise an administrator has created it,
+    /// with the service account and its permissions.
     pub own: bool,
 }
 
@@ -85,15 +85,15 @@ pub struct WorkerPod {
     pub number: u32,
     /// The image, which has the suite and a shell.
     pub image: String,
-    /// The architecture of the program that will be copied into it, as Kubernetes calls it.
+    /// The architecture of the worker binary, as Kubernetes names it.
     pub architecture: &'static str,
-    /// The arguments of the program.
+    /// The arguments of the worker binary.
     pub arguments: Vec<String>,
     /// How long the specs of a pod that is deleted may take to clean up.
     pub grace: Duration,
-    /// What the user has set.
+    /// The user's pod settings.
     pub settings: PodSpec,
-    /// Logins for its image, and for those of the specs.
+    /// Registry credentials for the worker's image and the specs' images.
     pub secret: Option<PullSecret>,
 }
 
@@ -114,15 +114,15 @@ impl WorkerPod {
 }
 
 impl RunNamespace {
-    /// The place for a run: a namespace of its own, or an existing one.
+    /// Uses the `existing` namespace, or else a new one named after the run.
     #[must_use]
     pub fn new(run: &str, existing: Option<&str>) -> Self {
         let namespace = existing.map_or_else(|| run_namespace_name(run), str::to_owned);
         Self { run: run.to_owned(), namespace, own: existing.is_none() }
     }
 
-    /// The name of a worker's pod. One that is replaced gets another name, because the old pod may still be
-    /// ending.
+    /// The name of the `start`-th pod of worker `number`. A replacement gets a different name, because the old pod may
+    /// still be terminating.
     #[must_use]
     pub fn pod_name(&self, number: u32, start: u32) -> String {
         let run = if self.own { String::new() } else { format!("-{}", self.run) };
@@ -154,8 +154,8 @@ impl RunNamespace {
         })
     }
 
-    /// The rights of the service account: everything, which is what the conformance suite needs. It belongs to
-    /// the namespace with this UID, so Kubernetes deletes it together with that.
+    /// Binds the service account to cluster-admin, which the conformance suite needs. The namespace with this UID owns
+    /// the binding, so Kubernetes deletes them together.
     #[must_use]
     pub fn binding(&self, namespace_uid: &str) -> Value {
         json!({
@@ -182,13 +182,13 @@ impl RunNamespace {
         })
     }
 
-    /// The Secret of a pod. It has the pod's name, and Kubernetes deletes it together with that.
+    /// A pod's image pull Secret. It has the pod's name and is owned by it, so Kubernetes deletes them together.
     pub(super) fn secret(&self, secret: &PullSecret, pod: &str, uid: &str) -> Value {
         let owner = json!({"apiVersion": "v1", "kind": "Pod", "name": pod, "uid": uid});
         secret.manifest(&json!({"name": pod, "labels": self.labels(), "ownerReferences": [owner]}))
     }
 
-    /// A worker's pod, on any node but these. It fits the level "restricted" of Pod Security.
+    /// Builds a worker's pod, for any node except `avoided`. It meets the `restricted` Pod Security level.
     #[must_use]
     pub fn pod(&self, worker: &WorkerPod, start: u32, avoided: &[String]) -> Value {
         let WorkerPod { number, image, arguments, grace, settings, .. } = worker;
@@ -211,7 +211,7 @@ impl RunNamespace {
         }
         let mut environment = vec![json!({"name": "HOME", "value": DIRECTORY})];
         if self.own {
-            // The last worker removes the namespace when nobody comes back.
+            // The last worker deletes the namespace if the run never reconnects.
             let full_name = format!("{}/{name}", self.namespace);
             environment.push(json!({"name": "MULTIBEAM_POD", "value": full_name}));
         }
@@ -238,7 +238,8 @@ impl RunNamespace {
                 "dnsPolicy": "Default",
                 "nodeSelector": worker.node_labels(),
                 "affinity": affinity(avoided),
-                // Specs taint nodes, and evict what does not tolerate that. Only a lost node gives its pod back.
+                // Specs taint nodes, which evicts pods without a toleration. Only an unreachable node should evict a
+                // worker.
                 "tolerations": [
                     {"key": "node.kubernetes.io/unreachable", "operator": "Exists",
                      "effect": "NoExecute", "tolerationSeconds": LOST_NODE_TIMEOUT.as_secs()},
@@ -330,7 +331,7 @@ mod tests {
         assert_eq!(shared.pod_name(3, 1), "worker-r-3");
     }
 
-    /// Every key has to be one that Kubernetes knows: others would be ignored without a word.
+    /// Kubernetes would silently ignore unknown keys.
     #[test]
     fn the_pod_manifest_has_only_known_fields() {
         let manifest = RunNamespace::new("r", None).pod(&worker(), 1, &["lost".to_owned()]);

@@ -1,7 +1,8 @@
-//! Placeholder pods for `--skip-idle-waits`, which [`multibeam_model::idle_waits`] explains.
+//! Placeholder pods for `--skip-idle-waits`. Some specs wait for add-on pods that a cluster may not have. Pods with
+//! matching names end that wait: see [`multibeam_model::idle_waits`].
 //!
-//! The pods belong to a Job that runs nothing itself. The Job has a deadline, after which Kubernetes deletes it and its
-//! pods. So the pods go even if this program is killed.
+//! The pods are owned by a Job that runs nothing itself. At the Job's deadline, Kubernetes deletes it and its pods,
+//! even if `multibeam` was killed.
 
 use std::time::Duration;
 
@@ -22,13 +23,13 @@ use crate::diagnosis::doctor::node::NodeView;
 /// The only namespace in which the suite looks for add-ons.
 const NAMESPACE: &str = "kube-system";
 
-/// What the suite looks for in the names of pods.
+/// The add-on names that the suite searches for in pod names, joined.
 const ADD_ONS: &str = "kube-proxy-fluentd-elasticsearch-node-problem-detector";
 
 /// The label whose value is the name of one set of placeholders.
 const INSTANCE_LABEL: &str = "app.kubernetes.io/instance";
 
-/// After how many seconds Kubernetes deletes the pods. A spec needs them only at its beginning.
+/// After how many seconds Kubernetes deletes the pods. A spec needs them only when it starts.
 const LIFETIME_SECONDS: u64 = 90;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
@@ -49,7 +50,7 @@ impl PlaceholderPods {
         Self { cluster: cluster.clone(), name }
     }
 
-    /// Whether each node has a place that specs do not need.
+    /// Whether every node has spare pod capacity that specs do not need.
     pub async fn has_capacity(&self) -> bool {
         PodAllowance::read(&self.cluster, ClusterActivity::SpecsRunning).await.minimum() > 0
     }

@@ -1,10 +1,10 @@
-//! Logins with which nodes pull images.
+//! Registry credentials for image pull Secrets.
 
 use std::fmt;
 
 use serde_json::{Value, json};
 
-/// The key of the logins in their Secret, and so the name of their file in a volume.
+/// The Secret's data key, which is also the file name in a volume.
 pub(crate) const DOCKER_CONFIG_KEY: &str = ".dockerconfigjson";
 
 /// The content of a file with `auths`, as `docker login` writes it.
@@ -16,7 +16,7 @@ impl PullSecret {
     #[must_use]
     pub fn parse(text: &str) -> Option<Self> {
         let config: Value = serde_json::from_str(text).ok()?;
-        // The rest of the file is nothing for a cluster.
+        // The rest of the file must not be sent to a cluster.
         let auths = config.get("auths")?.as_object()?;
         Some(Self(json!({"auths": auths}).to_string()))
     }

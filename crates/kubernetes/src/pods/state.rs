@@ -16,7 +16,7 @@ pub struct WorkerPodSummary {
     pub name: String,
     /// The worker's number.
     pub worker: u32,
-    /// How many pods the worker has had, with this one.
+    /// How many pods the worker has had, including this one.
     pub start: u32,
     /// Whether it runs, or will.
     pub is_alive: bool,
@@ -41,20 +41,20 @@ pub fn newest(pods: &[WorkerPodSummary], worker: u32) -> Option<WorkerPodSummary
     pods.iter().filter(|pod| pod.worker == worker).max_by_key(|pod| pod.start).cloned()
 }
 
-/// How far a pod is.
+/// The lifecycle state of a worker's pod.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// The pod runs on this node.
     Running(String),
     /// The pod may run soon. The text says what it waits for.
     Waiting(String),
-    /// The node did not get the image, and tries again: a busy registry may give it later. The text says why.
+    /// The image pull failed and is being retried, which may help with a busy registry. The text gives the reason.
     Unpulled(String),
     /// The pod has ended, or cannot start. The text says why.
     Over(String),
 }
 
-/// How far a pod with one container is.
+/// Determines a worker pod's state from its status.
 #[must_use]
 pub fn progress(pod: &Pod) -> Progress {
     let empty = PodStatus::default();
@@ -88,7 +88,7 @@ pub fn progress(pod: &Pod) -> Progress {
     Progress::Waiting(why.unwrap_or_else(|| "it was just created".to_owned()))
 }
 
-/// Why a pod has ended: eviction and deadlines are reasons of the pod, everything else is one of its container.
+/// Why a pod has ended. Evictions and deadlines appear in the pod's status, and all other reasons in the container's.
 fn termination_reason(status: &PodStatus, container: Option<&ContainerStatus>) -> String {
     if let Some(reason) = &status.reason {
         return with_details(reason, [status.message.as_deref()]);
@@ -118,7 +118,7 @@ pub(crate) fn unscheduled_condition(status: &PodStatus) -> Option<&PodCondition>
     conditions.find(|condition| condition.type_ == "PodScheduled" && condition.status == "False")
 }
 
-/// Joins a text and those details that are there: `text: reason: message`.
+/// Joins `text` and the details that are present: `text: reason: message`.
 pub(crate) fn with_details<const N: usize>(text: &str, details: [Option<&str>; N]) -> String {
     let text = (!text.is_empty()).then_some(text);
     Vec::from_iter(text.into_iter().chain(details.into_iter().flatten())).join(": ")

@@ -1,4 +1,4 @@
-//! The needs of specs, against a stand-in API server that has neither nodes nor controllers.
+//! Tests the checks of spec requirements against a fake API server without nodes or controllers.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Baseline and clean-up against a stand-in API server.
+//! Tests baselines and clean-up against a fake API server.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

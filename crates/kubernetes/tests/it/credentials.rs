@@ -1,4 +1,4 @@
-//! Kubeconfigs that kubectl accepts, against a stand-in with real TLS: credentials, and whom to trust.
+//! Tests the credentials and CA settings that kubectl accepts, against a fake API server with real TLS.
 
 use std::fs;
 use std::time::Duration;

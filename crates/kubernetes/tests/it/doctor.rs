@@ -1,4 +1,4 @@
-//! What a diagnosis finds in a stand-in API server, and that it changes nothing there.
+//! Tests the findings of `doctor` against a fake API server, and that it only reads.
 
 use http::Method;
 use jiff::{SignedDuration, Timestamp};

@@ -1,4 +1,4 @@
-//! What a host lacks for a suite.
+//! Tests the detection of a suite's missing dependencies on the host.
 
 use std::collections::BTreeMap;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Finding and removing what earlier runs have left, against a stand-in API server.
+//! Tests finding and removing the leftovers of earlier runs, against a fake API server.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! A cluster under test, played by a stand-in API server.
+//! Integration tests of cluster access, mostly against a fake API server.
 #![allow(
     unreachable_pub,
     clippy::unwrap_used,

@@ -1,4 +1,4 @@
-//! Worker pods, from their creation to their end.
+//! Tests the lifecycle of worker pods.
 
 use std::path::Path;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The probe, against a stand-in API server that has neither a scheduler nor controllers.
+//! Tests the probe against a fake API server without a scheduler or controllers.
 
 use std::time::Duration;
 

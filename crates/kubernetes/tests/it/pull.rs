@@ -1,4 +1,4 @@
-//! Trying images, against a stand-in API server whose pods get the status that a kubelet would give them.
+//! Tests image pull checks against a fake API server that sets pod statuses as a kubelet would.
 
 use std::time::Duration;
 

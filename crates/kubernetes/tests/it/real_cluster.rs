@@ -1,4 +1,4 @@
-//! The same against a real API server. `tests/real-cluster/run` gets its programs, and runs these tests.
+//! Tests against a real API server. `tests/real-cluster/run` fetches the control plane binaries and runs them.
 
 mod closed;
 mod control_plane;

@@ -1,4 +1,4 @@
-//! The run lock against a stand-in API server.
+//! Tests the run lock against a fake API server.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};

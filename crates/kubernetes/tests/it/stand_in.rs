@@ -1,4 +1,4 @@
-//! The stand-in for an API server as this crate's tests use it.
+//! Helpers for connecting this crate's tests to the fake API server.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,11 +6,11 @@ use std::time::Duration;
 pub use multibeam_apiserver::{FakeApiServer, Objects, Options, Proxy, ProxyProtocol, Reply};
 use multibeam_kubernetes::{Access, Cluster, ClusterError, Timeouts};
 
-/// Ways to connect to a stand-in.
+/// Ways to connect to the fake API server.
 pub trait FakeServerAccess {
     /// With a kubeconfig for `user` (YAML flow mapping).
     fn access(&self, user: &str) -> Access;
-    /// The same with another URL.
+    /// Like `access`, with a different server URL.
     fn access_to(&self, server: &str, user: &str) -> Access;
     /// With a client certificate.
     fn access_with_certificate(&self, last_year: i32) -> Access;

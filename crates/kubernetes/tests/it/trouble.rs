@@ -1,4 +1,4 @@
-//! An API server that is busy, breaks connections, or loses its etcd.
+//! Tests retries against an API server that is busy, breaks connections, or loses its etcd.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};

@@ -1,4 +1,4 @@
-//! Credentials of an exec plugin, by the protocol `client.authentication.k8s.io`.
+//! Gets credentials from a kubeconfig's exec plugin, using the `client.authentication.k8s.io` protocol.
 
 use std::io;
 use std::process::{ExitStatus, Stdio};
@@ -23,13 +23,14 @@ use crate::client::tls::ClientIdentity;
 
 const API_GROUP_PREFIX: &str = "client.authentication.k8s.io/";
 
-/// How many times as long as usual a plugin may take that has asked the user to open an address.
+/// Multiplies the timeout of a plugin that has asked the user to open a URL.
 const LOGIN_TIMEOUT_FACTOR: u32 = 5;
 
-/// How long to wait for the rest of a failed plugin's message. A browser that it has started may keep the pipe open.
+/// How long to wait for the rest of a failed plugin's message. A browser that the plugin started may keep the pipe
+/// open.
 const STDERR_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// What is wrong with a plugin. No message quotes its output, which contains the token.
+/// A plugin's configuration or output is invalid. No message quotes the output, which contains the token.
 #[derive(Debug, thiserror::Error)]
 enum PluginError {
     #[error("has no `command`")]
@@ -92,7 +93,7 @@ pub(super) async fn fetch(
     Err(failed(reason, prompt.stderr_tail()))
 }
 
-/// Waits for the end of a plugin, and returns its standard output. A plugin that prints too much is killed.
+/// Waits for a plugin to exit, and returns its standard output. A plugin that prints too much is killed.
 async fn wait_with_output(
     mut child: Child,
     timeout: Duration,
@@ -150,7 +151,7 @@ fn check_size(bytes: &[u8]) -> io::Result<()> {
     Ok(())
 }
 
-/// Refuses what kubectl and the suite would refuse.
+/// Rejects configurations that kubectl and the suite would reject.
 fn validate_config(exec: &ExecConfig) -> Result<(), PluginError> {
     if exec.command.as_deref().unwrap_or_default().is_empty() {
         return Err(PluginError::NoCommand);
@@ -168,7 +169,7 @@ fn command(source: &CredentialSource<'_>, exec: &ExecConfig) -> Result<Command, 
     let mut spec = json!({"interactive": false});
     if exec.provide_cluster_info {
         let mut cluster = source.selected.cluster();
-        // The library would read the file without a limit.
+        // Inline the CA file, because `kube` would read it without a size limit.
         cluster.certificate_authority_data =
             source.ca_certificates(&cluster)?.map(|pem| STANDARD.encode(pem));
         cluster.certificate_authority = None;
@@ -219,7 +220,8 @@ fn parse_credentials(
     if authorization.is_none() && identity.is_none() {
         return Err(Credential("neither a token nor a certificate"));
     }
-    // Plugins cache a credential until it expires, so asking earlier gives the same one. client-go does not either.
+    // Plugins cache a credential until it expires, so renewing earlier returns the same one. client-go also waits for
+    // the expiry.
     Ok(Credentials {
         authorization,
         identity,
@@ -231,7 +233,7 @@ fn parse_credentials(
 
 fn secrets(exec: &ExecConfig) -> Vec<String> {
     let values = exec.env.iter().flatten().filter_map(|variable| variable.get("value").cloned());
-    // `--secret=x` hides x as well.
+    // In an argument such as `--secret=x`, the value is treated as a secret too.
     let arguments = exec.args.iter().flatten();
     let arguments = arguments.filter_map(|argument| Some(argument.split_once('=')?.1.to_owned()));
     values.chain(arguments).collect()

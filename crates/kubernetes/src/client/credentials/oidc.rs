@@ -30,8 +30,8 @@ use crate::client::transport::{self, ConnectOptions, HttpClient, basic_auth_head
 /// How long before their expiry tokens are renewed. Suites read them from a file once a minute.
 const RENEWAL_MARGIN: SignedDuration = SignedDuration::from_secs(120);
 
-/// Renewed tokens, and the refresh token in the kubeconfig that they came from. That one may work only once,
-/// and the kubeconfig may be read-only.
+/// Caches renewed tokens, keyed by the kubeconfig's refresh token. That token may be single-use, and its replacement
+/// cannot be saved in a read-only kubeconfig.
 #[derive(Default)]
 pub(crate) struct OidcTokenCache(Mutex<Option<(String, Tokens)>>);
 
@@ -129,7 +129,7 @@ impl OidcTokenCache {
     }
 }
 
-/// Why a provider of another kind is refused.
+/// The error message for an auth provider other than `oidc`.
 fn unsupported_provider_message(name: &str) -> String {
     let hint = match name {
         "gcp" => "install gke-gcloud-auth-plugin, then `gcloud container clusters get-credentials`",
@@ -148,7 +148,7 @@ fn credentials(source: &CredentialSource<'_>, id_token: &str) -> Result<Credenti
     Ok(Credentials { authorization, renew_at, ..Credentials::default() })
 }
 
-/// How long a token is still valid; `None` if it does not say.
+/// Returns `None` if the token has no readable `exp` claim.
 fn remaining_lifetime(token: &str) -> Option<SignedDuration> {
     #[derive(Deserialize)]
     struct Claims {

@@ -1,4 +1,4 @@
-//! Shows what an exec plugin prints while it waits, such as the address and the code of a device login.
+//! Relays an exec plugin's login prompt to the user, such as the URL and code of a device login.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, OnceLock, PoisonError};
@@ -9,40 +9,40 @@ use tokio::time::Instant;
 
 use crate::client::redact::redact;
 
-/// How long a plugin has to go on after it has printed something, for that to be shown. If it fails before that, its
-/// error has the text.
+/// Output is shown only if the plugin is still running after this delay. If it fails earlier, the error includes the
+/// output.
 const SHOW_DELAY: Duration = Duration::from_millis(300);
 
-/// How long a plugin has to go on after it has printed an address, to count as waiting for its user. Notices about
-/// updates have addresses too.
+/// A plugin that is still running this long after printing a URL is assumed to await a login. A URL alone is not
+/// enough, because update notices contain URLs too.
 const LOGIN_DELAY: Duration = Duration::from_secs(10);
 
 /// How much of a plugin's standard error is shown.
 const MAX_BYTES: usize = 16 << 10;
 
-/// How many different messages are remembered. Tools print the same warnings at every start.
+/// How many messages are remembered in order to suppress repeats. Plugins print the same warnings at every start.
 const MAX_MESSAGES: usize = 32;
 
 static PROMPT_HANDLER: OnceLock<fn(&str)> = OnceLock::new();
 static SHOWN_MESSAGES: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
-/// Sets the function that shows the prompts of exec plugins in this program. Without one, they go to the log.
+/// Sets the process-wide function that shows the prompts of exec plugins. Without one, they are logged.
 pub fn set_login_prompt_handler(show: fn(&str)) {
     // A second call changes nothing.
     let _ = PROMPT_HANDLER.set(show);
 }
 
-/// The standard error of one start of a plugin.
+/// The standard error of one plugin invocation.
 pub(super) struct LoginPrompt<'a> {
     /// Names the cluster and the plugin.
     label: String,
     secrets: Vec<String>,
-    /// Is true while the plugin waits for its user.
+    /// True while the plugin waits for the user to log in.
     awaits_login: &'a watch::Sender<bool>,
     pub(super) stderr: Vec<u8>,
     /// The text so far, without secrets.
     shown: String,
-    /// Whether some of it was left out, because an earlier start had printed the same.
+    /// Whether some text was suppressed because an earlier invocation had printed it.
     is_repeated: bool,
     show_at: Option<Instant>,
     login_at: Option<Instant>,
@@ -58,7 +58,7 @@ impl<'a> LoginPrompt<'a> {
         Self { label, secrets, awaits_login, stderr: bytes, shown, is_repeated, show_at, login_at }
     }
 
-    /// Notes that [`Self::stderr`] has grown.
+    /// Records that [`Self::stderr`] has grown.
     pub(super) fn note_output(&mut self) {
         if self.stderr.len() <= MAX_BYTES {
             self.show_at.get_or_insert(Instant::now() + SHOW_DELAY);
@@ -79,7 +79,7 @@ impl<'a> LoginPrompt<'a> {
             }
             return;
         }
-        // A secret may have begun in an earlier part.
+        // Redact the whole text, because a secret may span chunks.
         let full_text = without_secrets(&String::from_utf8_lossy(&self.stderr), &self.secrets);
         let new_text = full_text.strip_prefix(&self.shown).unwrap_or(&full_text).trim();
         if check_and_mark_shown(new_text) {
@@ -121,7 +121,7 @@ impl Drop for LoginPrompt<'_> {
     }
 }
 
-/// Whether a text was shown before. From now on it was.
+/// Records `text` as shown. Returns whether it had been shown before.
 fn check_and_mark_shown(text: &str) -> bool {
     let mut shown = SHOWN_MESSAGES.lock().unwrap_or_else(PoisonError::into_inner);
     if shown.len() >= MAX_MESSAGES {
@@ -130,7 +130,8 @@ fn check_and_mark_shown(text: &str) -> bool {
     !shown.insert(text.to_owned())
 }
 
-/// The text on one line. Login addresses stay whole, although their host names and parameters look like tokens.
+/// Redacts the text and joins it into one line. Login URLs are kept, although their host names and parameters look like
+/// tokens.
 fn without_secrets(text: &str, secrets: &[String]) -> String {
     let words = Vec::from_iter(text.split_inclusive(char::is_whitespace));
     let parts =
@@ -141,7 +142,7 @@ fn without_secrets(text: &str, secrets: &[String]) -> String {
     Vec::from_iter(parts.filter(|part| !part.is_empty())).join(" ")
 }
 
-/// Whether a word is an address for a browser: one without parameters, or the public request of an OAuth login.
+/// Whether a word is a URL that is safe to show: one without parameters, or a public OAuth authorization request.
 fn is_login_url(word: &str) -> bool {
     let has = |parts: &[&str]| parts.iter().any(|part| word.to_ascii_lowercase().contains(part));
     (word.starts_with("https://") || word.starts_with("http://"))

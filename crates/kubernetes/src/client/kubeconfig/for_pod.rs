@@ -12,27 +12,26 @@ use super::Access;
 use crate::client::error::ClusterError;
 use crate::client::input;
 
-/// What to do about credentials that expire, or only work on this host.
+/// Advice for credentials that expire, or only work on this host.
 pub const LONG_LIVED_TOKEN_HINT: &str = "use a long-lived service account token with cluster-admin rights; see \"Kubeconfigs\" in docs/services.md";
 
 /// Why a kubeconfig cannot be given to a pod.
 #[derive(Debug, thiserror::Error)]
 pub enum PodKubeconfigError {
-    /// It cannot be used here either.
+    /// The kubeconfig is unusable on this host too.
     #[error(transparent)]
     Cluster(#[from] ClusterError),
-    /// It needs something of this host.
+    /// The kubeconfig depends on this host.
     #[error("cluster `{cluster}`: its kubeconfig cannot work in a pod: {why}")]
     Local {
         /// Name of the cluster.
         cluster: String,
-        /// What it needs, and what to do. It has no credentials.
+        /// The dependency, and a hint. Contains no credentials.
         why: String,
     },
 }
 
-/// The text of a kubeconfig that has only the chosen context, and the content of all files that
-/// this names.
+/// Serializes a kubeconfig with only the chosen context, and with all referenced files inlined.
 ///
 /// # Errors
 /// If the kubeconfig or one of its files cannot be read, or it needs this host.
@@ -67,7 +66,7 @@ pub fn kubeconfig_for_pod(access: &Access) -> Result<Vec<u8>, PodKubeconfigError
 }
 
 fn make_cluster_portable(cluster: &mut Cluster) -> Result<(), String> {
-    // Behind a proxy, a loopback address is one of the proxy's host.
+    // Behind a proxy, a loopback address refers to the proxy's host.
     let (key, url) = match cluster.proxy_url.as_deref().filter(|url| !url.is_empty()) {
         Some(url) => ("proxy-url", url),
         None => ("server", cluster.server.as_deref().unwrap_or_default()),
@@ -97,7 +96,7 @@ fn make_user_portable(user: &mut AuthInfo) -> Result<(), String> {
              (hint: {LONG_LIVED_TOKEN_HINT})"
         ));
     }
-    // As for kubectl, the file counts before a token in the kubeconfig.
+    // As in kubectl, a token file takes precedence over an inline token.
     if let Some(file) = user.token_file.take().filter(|file| !file.is_empty()) {
         let token = input::read_text(&file).map_err(|error| read_error_message(&file, &error))?;
         user.token = Some(token.trim().into());
@@ -106,7 +105,7 @@ fn make_user_portable(user: &mut AuthInfo) -> Result<(), String> {
     inline(&mut user.client_key, &mut user.client_key_data)
 }
 
-/// Replaces the name of a file with its content, unless that is there already.
+/// Moves the content of `file` into `data` as base64, unless `data` is already set.
 fn inline<T: From<String>>(file: &mut Option<String>, data: &mut Option<T>) -> Result<(), String> {
     if let Some(file) = file.take().filter(|file| !file.is_empty() && data.is_none()) {
         let content = input::read(&file).map_err(|error| read_error_message(&file, &error))?;

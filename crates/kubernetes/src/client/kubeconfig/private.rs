@@ -1,4 +1,4 @@
-//! Writes files with credentials: only their owner can read them, and they are never half written.
+//! Writes kubeconfigs and token files atomically, with restrictive permissions.
 
 use std::fs::{self, OpenOptions};
 use std::io;
@@ -11,9 +11,8 @@ use multibeam_files::AtomicFile;
 use super::Access;
 use crate::client::error::ClusterError;
 
-/// Writes a kubeconfig for the suite processes of this cluster that contains nothing but the chosen context,
-/// as the current one. Only its owner can read it (mode 0600), and relative paths are resolved. Returns its
-/// path, `kubeconfig` in `dir`, which must exist.
+/// Writes a kubeconfig for the suite processes to `dir/kubeconfig`, and returns that path. `dir` must exist. The file
+/// has mode 0600, absolute paths, and only the chosen context, which is set as current.
 ///
 /// # Errors
 /// If the user's kubeconfig cannot be read, lacks the context, or the copy cannot be written.
@@ -67,7 +66,7 @@ pub(crate) fn replace_in_kubeconfigs(
             continue;
         }
         is_replaced = true;
-        // A symbolic link stays: the file that it leads to is replaced.
+        // Preserve a symbolic link by replacing its target.
         let target = fs::canonicalize(file).map_err(failed)?;
         let mode = fs::metadata(&target).map_err(failed)?.permissions().mode();
         let lock = target.with_added_extension("lock");

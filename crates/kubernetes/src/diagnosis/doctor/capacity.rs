@@ -1,4 +1,7 @@
-//! Decides how many pods of our own each node may get. Beside specs, they take only places that specs do not need.
+//! Limits the number of probe pods on each node, so that running specs keep the pod capacity that they need.
+//!
+//! The probe tests a cluster's health in two parts: network checks, and the checkup, which tests other features that
+//! specs require.
 
 use std::collections::BTreeMap;
 
@@ -9,25 +12,25 @@ use super::node::NodeView;
 use super::pod::PodView;
 use crate::client::{Cluster, RetryBudget, read};
 
-/// The places that always stay free for specs on a node. Three ordinary specs need as many.
+/// The pod capacity of a node that is reserved for specs. It is enough for three typical specs.
 const PODS_RESERVED_FOR_SPECS: u32 = 12;
 
-/// Beside specs, our pods take at most one in so many of the free places of a node.
+/// While specs run, the probe may use at most 1/N of a node's free pod capacity.
 const FREE_CAPACITY_DIVISOR: u32 = 4;
 
-/// The pods of the network's probe on a node: a client, a server, and perhaps the one that the scheduler places.
+/// The network probe's pods per node: a client, a server, and possibly the pod that tests the scheduler.
 const NETWORK_PODS: u32 = 3;
 
-/// The pods of the trials on each of their nodes.
+/// The pods per node for checking spec requirements.
 const CHECKUP_PODS: u32 = 4;
 
-/// The pods of the trials on the first of their nodes.
+/// Replaces [`CHECKUP_PODS`] on the first node, which runs more checks.
 pub(crate) const FIRST_NODE_CHECKUP_PODS: u32 = 9;
 
 /// Quotas that OpenShift applies to many namespaces together.
 const SHARED_QUOTAS_PATH: &str = "/apis/quota.openshift.io/v1/clusterresourcequotas";
 
-/// Who else needs the cluster.
+/// Whether specs are running on the cluster during the probe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ClusterActivity {
     /// Specs run.
@@ -40,19 +43,20 @@ pub enum ClusterActivity {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodAllowance(BTreeMap<String, u32>);
 
-/// The places of the two parts of a probe.
+/// The pod allowances of a probe's two parts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProbeCapacity {
-    /// The places for the probe of the network.
+    /// The allowance for the network checks.
     pub network: PodAllowance,
-    /// The places for the trials of needs.
+    /// The allowance for the checks of spec requirements.
     pub checkup: PodAllowance,
-    /// Whether the parts do not fit side by side, or not whole.
+    /// Whether capacity is too low to run both parts fully and concurrently.
     pub is_scarce: bool,
 }
 
 impl PodAllowance {
-    /// Reads what our pods may take of each usable node. Beside specs that is nothing, if it cannot be told.
+    /// Computes the allowance of each usable node. While specs run, it is zero if pods cannot be listed or a shared
+    /// quota exists.
     pub async fn read(cluster: &Cluster, activity: ClusterActivity) -> Self {
         let mut has_shared_quota = false;
         let quotas = async {
@@ -82,7 +86,7 @@ impl PodAllowance {
         self.0.get(node).copied().unwrap_or(u32::MAX)
     }
 
-    /// How many pods each node may get.
+    /// The smallest allowance of any node.
     #[must_use]
     pub fn minimum(&self) -> u32 {
         self.0.values().copied().min().unwrap_or(u32::MAX)
@@ -99,7 +103,7 @@ impl PodAllowance {
     }
 }
 
-/// How many of the free places of a node our pods may take.
+/// How much of a node's `free` pod capacity the probe may use.
 fn allowance(free: u32, activity: ClusterActivity) -> u32 {
     match activity {
         ClusterActivity::SpecsRunning => {
@@ -110,7 +114,7 @@ fn allowance(free: u32, activity: ClusterActivity) -> u32 {
 }
 
 impl ProbeCapacity {
-    /// Reads the room for a probe.
+    /// Reads the cluster's free pod capacity, and divides it between the two parts.
     pub async fn read(cluster: &Cluster, activity: ClusterActivity) -> Self {
         Self::divide(&PodAllowance::read(cluster, activity).await)
     }
@@ -121,7 +125,7 @@ impl ProbeCapacity {
         let is_scarce = nodes_fitting(CHECKUP_PODS) < limits.0.len().min(2)
             || nodes_fitting(FIRST_NODE_CHECKUP_PODS) < limits.0.len().min(1);
         let network = limits.map(|free| if free < NETWORK_PODS { 0 } else { NETWORK_PODS });
-        // Where room is short, the trials begin when the pods of the network's probe are gone.
+        // If capacity is scarce, the checkup starts only after the network probe's pods are deleted.
         let checkup =
             limits.map(|free| if is_scarce { free } else { free.saturating_sub(NETWORK_PODS) });
         Self { network, checkup, is_scarce }
@@ -138,7 +142,7 @@ impl ProbeCapacity {
         if self.is_scarce { network.max(checkup) } else { network + checkup }
     }
 
-    /// Runs the two parts of a probe side by side, or in turns if room is short.
+    /// Runs the two parts of a probe concurrently, or sequentially if capacity is scarce.
     pub async fn run_parts<N: Future, T: Future>(
         &self,
         network: N,
@@ -152,7 +156,7 @@ impl ProbeCapacity {
 mod tests {
     use super::*;
 
-    /// The places of the network's probe and of the trials on the first of some nodes, and whether room is short.
+    /// Returns the first node's network and checkup allowances, and whether capacity is scarce.
     fn first_node_limits(free: &[u32], activity: ClusterActivity) -> (u32, u32, bool) {
         let nodes = free.iter().enumerate();
         let limits = PodAllowance(

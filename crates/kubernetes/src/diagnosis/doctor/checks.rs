@@ -1,4 +1,4 @@
-//! Turns what the doctor has read from a cluster into findings. No clock, no I/O.
+//! Turns the observed cluster state into `doctor` findings. Uses no clock and no I/O.
 
 mod nodes;
 mod pods;
@@ -17,7 +17,7 @@ const MAX_NAMES: usize = 5;
 const STARTUP_SENSITIVE_CHECKS: [&str; 5] =
     ["dns", "api-services", "webhooks", "pending-pods", "system-pods"];
 
-/// What was seen, what it is for, and what was found so far.
+/// The inputs of the checks, and their findings so far.
 struct ClusterChecker<'a> {
     observed: &'a ObservedCluster,
     requirements: &'a RunRequirements,
@@ -25,10 +25,10 @@ struct ClusterChecker<'a> {
     findings: Vec<Finding>,
 }
 
-/// The texts of a finding: what, why it matters, and what to do.
+/// A finding's summary, effect, and suggested fix.
 type FindingTexts = (String, &'static str, String);
 
-/// Runs all checks on what was read from a cluster.
+/// Runs all checks.
 pub(super) fn run_all(observed: &ObservedCluster, requirements: &RunRequirements) -> Diagnosis {
     let nodes = observed.nodes.as_deref().unwrap_or_default();
     let pods = observed.pods.as_deref().unwrap_or_default();
@@ -80,12 +80,13 @@ impl ClusterChecker<'_> {
         self.findings.push(Finding { check, severity, what, why: why.to_owned(), todo });
     }
 
-    /// How bad something is that makes conformance specs fail.
+    /// The severity of a problem that makes conformance specs fail.
     fn spec_failure_severity(&self) -> Severity {
         if self.requirements.certified { Severity::Error } else { Severity::Warning }
     }
 
-    /// One look cannot tell a cluster that is starting from a broken one. So what may only follow from that is no error.
+    /// A single snapshot cannot tell a starting cluster from a broken one, so errors that startup may explain become
+    /// warnings.
     fn allow_for_startup(&mut self) {
         let Some(starting) = self.startup.pending(self.observed.waited) else { return };
         let starting_nodes = self.startup.starting_nodes(self.observed.waited).len();
@@ -125,7 +126,7 @@ impl ClusterChecker<'_> {
     }
 }
 
-/// A list of names, of which only the first ones are shown.
+/// Joins the first [`MAX_NAMES`] names, and appends "and N more" for the rest.
 pub(crate) fn abbreviated_list(names: &[String]) -> String {
     let shown = names.iter().take(MAX_NAMES).cloned().collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(MAX_NAMES) {

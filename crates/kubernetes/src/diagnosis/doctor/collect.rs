@@ -1,5 +1,4 @@
-//! Reads from a cluster what the doctor's checks need. Nothing is changed: an access review is a question, though it is sent
-//! as an object.
+//! Collects the cluster state that `doctor` checks. Read-only: access reviews are sent with POST, but are not stored.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -26,22 +25,22 @@ use crate::client::{
 };
 use crate::leftovers::clean::{Leftover, survey};
 
-/// Names and labels of the DNS that most clusters have.
+/// The usual names and `k8s-app` labels of the cluster DNS Service.
 const DNS_SERVICE_NAMES: [&str; 2] = ["kube-dns", "coredns"];
 
-/// What was read. `None` for what the user may not read.
+/// The input of the checks. A field is `None` or empty if it could not be read.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ObservedCluster {
     pub(super) version: ClusterVersion,
     /// The server's time.
     pub(super) now: Timestamp,
-    /// How long the cluster was waited for before.
+    /// How long the caller has already waited for the cluster to start.
     pub(super) waited: Duration,
     /// By how much this host's clock is ahead.
     pub(super) clock_ahead: SignedDuration,
     /// Whether the user may do everything with every object.
     pub(super) is_admin: Option<bool>,
-    /// Whether the user may read every URL that is no object.
+    /// Whether the user may read all non-resource URLs.
     pub(super) can_read_urls: Option<bool>,
     pub(super) nodes: Option<Vec<NodeView>>,
     pub(super) pods: Option<Vec<PodView>>,
@@ -50,19 +49,19 @@ pub(super) struct ObservedCluster {
     pub(super) hooks: Vec<BlockingWebhook>,
     /// The Services for DNS that pods may be using.
     pub(super) dns: Vec<Backend>,
-    /// Whether a Service has an endpoint that is ready, for those that matter.
+    /// For each webhook and DNS Service, whether it has a ready endpoint.
     pub(super) backend_ready: BTreeMap<Backend, bool>,
     /// `IPv4` and `IPv6`, the main one first.
     pub(super) ip_families: Vec<String>,
-    /// Runs that are going on.
+    /// Descriptions of the runs in progress.
     pub(super) active_runs: Vec<String>,
-    /// What earlier runs have left.
+    /// The names of objects left behind by earlier runs.
     pub(super) leftovers: Vec<String>,
-    /// What could not be read, and why.
+    /// The resources that could not be read, each with its error.
     pub(super) read_errors: Vec<(&'static str, String)>,
 }
 
-/// What the suite waits for before its first spec, and the server's time.
+/// Reads the nodes, the pods in kube-system, and the server's time.
 pub(super) async fn nodes_and_system_pods(
     cluster: &Cluster,
 ) -> Result<(Vec<NodeView>, Vec<PodView>, Timestamp), ClusterError> {
@@ -76,7 +75,7 @@ pub(super) async fn nodes_and_system_pods(
     )
 }
 
-/// Reads all that the checks need, with the requests side by side.
+/// Reads everything that the checks need, with concurrent requests.
 ///
 /// # Errors
 /// If the API server cannot be reached or does not accept the credentials.
@@ -164,7 +163,6 @@ pub(super) async fn read_cluster(
     Ok(observed)
 }
 
-/// Reads the version, and compares the clocks.
 async fn read_version_and_clock(cluster: &Cluster) -> Result<ObservedCluster, ClusterError> {
     let connection = &cluster.connection;
     let before = Timestamp::now();
@@ -172,7 +170,7 @@ async fn read_version_and_clock(cluster: &Cluster) -> Result<ObservedCluster, Cl
     let after = Timestamp::now();
     let now = server_now(&response.headers);
     let version = match response.status {
-        // Some clusters do not show it to everybody.
+        // Some clusters restrict access to `/version`.
         403 => ClusterVersion::default(),
         _ => connection.parse::<VersionInfo>("read /version", &response)?.version(),
     };
@@ -184,8 +182,8 @@ async fn read_version_and_clock(cluster: &Cluster) -> Result<ObservedCluster, Cl
     })
 }
 
-/// By how much a host is ahead of a server that answered `server` between `before` and `after`. The server
-/// leaves out fractions of a second.
+/// How far this host's clock is ahead of a server that reported the time `server` between `before` and `after`. The
+/// server truncates to whole seconds.
 fn clock_skew(before: Timestamp, after: Timestamp, server: Timestamp) -> SignedDuration {
     let second = SignedDuration::from_secs(1);
     let latest = server.checked_add(second).unwrap_or(server);
@@ -235,8 +233,8 @@ fn unavailable_api(service: APIService) -> Option<(String, String)> {
     (available.status == "False").then(|| (service.metadata.name.unwrap_or_default(), reason))
 }
 
-/// The Services for DNS, each given with its address, that pods may be using. `servers` are the addresses that a kubelet
-/// gives them. Without those, a Service that answers is taken to have replaced the others.
+/// Selects the DNS Services that pods may be using: those whose cluster IP is among the kubelet's `servers`. If
+/// `servers` is empty, a ready Service is assumed to have replaced the others, and none is returned.
 fn used_dns(
     services: Vec<(Backend, String)>,
     servers: &[String],
@@ -259,7 +257,7 @@ fn as_dns_service(service: Service) -> Option<(Backend, String)> {
         .then(|| (("kube-system".to_owned(), name), address))
 }
 
-/// Whether a Service has an endpoint that is ready. `None` if it leads out of the cluster by a name, and needs none.
+/// Returns `None` for an ExternalName Service, which needs no endpoints.
 async fn has_ready_endpoint(
     cluster: &Cluster,
     client: &Client,
@@ -286,7 +284,7 @@ async fn has_ready_endpoint(
 }
 
 impl ObservedCluster {
-    /// Keeps the error of something that could not be read.
+    /// Returns the value, or records the error.
     fn ok_or_record<T>(
         &mut self,
         resource: &'static str,

@@ -17,11 +17,11 @@ pub(super) type Backend = (String, String);
 pub(super) struct BlockingWebhook {
     /// The name of its configuration.
     pub(super) configuration: String,
-    /// The Service that answers; `None` if it is outside of the cluster.
+    /// The Service behind the webhook; `None` if it is outside of the cluster.
     pub(super) backend: Option<Backend>,
 }
 
-/// The part that both kinds of webhooks have.
+/// The fields common to validating and mutating webhooks.
 struct WebhookFields {
     failure_policy: Option<String>,
     rules: Option<Vec<RuleWithOperations>>,
@@ -32,7 +32,7 @@ struct WebhookFields {
     client: WebhookClientConfig,
 }
 
-/// The parts of a webhook of either kind: the types differ, but not their fields.
+/// Extracts [`WebhookFields`]. A macro, because the two webhook types share field names but no trait.
 macro_rules! parts {
     ($hook:expr) => {
         WebhookFields {
@@ -47,14 +47,14 @@ macro_rules! parts {
 }
 
 impl BlockingWebhook {
-    /// The webhooks in a validating configuration that decide about the pods of specs.
+    /// The webhooks in a validating configuration that can block test pods.
     pub(super) fn from_validating(configuration: ValidatingWebhookConfiguration) -> Vec<Self> {
         let name = configuration.metadata.name.unwrap_or_default();
         let webhooks = configuration.webhooks.unwrap_or_default();
         Self::from_fields(&name, webhooks.into_iter().map(|hook| parts!(hook)))
     }
 
-    /// The webhooks in a mutating configuration that decide about the pods of specs.
+    /// The webhooks in a mutating configuration that can block test pods.
     pub(super) fn from_mutating(configuration: MutatingWebhookConfiguration) -> Vec<Self> {
         let name = configuration.metadata.name.unwrap_or_default();
         let webhooks = configuration.webhooks.unwrap_or_default();

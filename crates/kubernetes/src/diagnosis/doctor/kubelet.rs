@@ -1,4 +1,4 @@
-//! Reads from a kubelet which DNS its pods get.
+//! Reads the cluster DNS settings from a kubelet's `/configz`.
 
 use serde_json::Value;
 
@@ -13,14 +13,14 @@ async fn settings(cluster: &Cluster, node: &str) -> Value {
     configz.and_then(|configz| configz.get("kubeletconfig").cloned()).unwrap_or_default()
 }
 
-/// The DNS domain of the pods on a node, if its kubelet tells.
+/// The kubelet's `clusterDomain`, if it is set and readable.
 pub async fn cluster_domain(cluster: &Cluster, node: &str) -> Option<String> {
     let settings = settings(cluster, node).await;
     let domain = settings["clusterDomain"].as_str()?.trim_end_matches('.');
     (!domain.is_empty()).then(|| multibeam_probe::dns_domain(Some(domain)))
 }
 
-/// The addresses of the DNS servers of the pods on a node; empty if its kubelet does not tell.
+/// The kubelet's `clusterDNS` addresses; empty if they cannot be read.
 pub(super) async fn dns_servers(cluster: &Cluster, node: &str) -> Vec<String> {
     serde_json::from_value(settings(cluster, node).await["clusterDNS"].clone()).unwrap_or_default()
 }

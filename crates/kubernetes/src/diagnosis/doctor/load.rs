@@ -1,4 +1,4 @@
-//! What a cluster has free for specs, and how long its pods take to start. Nothing is changed.
+//! Measures a cluster's free capacity and pod startup latency, with read-only requests.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -18,19 +18,19 @@ use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped, read, serve
 pub use crate::compat::doctor_load_names::*;
 use crate::pods::namespace::ScratchPurpose;
 
-/// The pods that have not started, from the API server's cache.
+/// The API path that lists pending pods from the API server's cache.
 const PENDING_PODS_PATH: &str =
     "/api/v1/pods?fieldSelector=status.phase%3DPending&resourceVersion=0";
 
-/// Some specs keep a pod from starting on purpose. So it takes this many to say anything, and none counts for longer
-/// than [`MAX_PENDING_AGE`].
+/// Some specs keep a pod pending on purpose. So a measurement needs this many pods, and ignores those older than
+/// [`MAX_PENDING_AGE`].
 const MIN_PENDING_PODS: usize = 3;
 const MAX_PENDING_AGE: Duration = Duration::from_secs(120);
 
 /// The CPUs that minikube gives a node by default.
 const MINIKUBE_CPUS: f64 = 2.0;
 
-/// What pods have requested of each node.
+/// The total resource requests of pods, by node.
 #[derive(Clone, Debug, Default)]
 pub struct NodeRequests(BTreeMap<String, ResourceAmounts>);
 
@@ -55,7 +55,7 @@ impl Nodes {
         read::list_all(cluster, "nodes", RetryBudget::None, NodeView::from_node).await.map(Self)
     }
 
-    /// The machine that has all nodes, if there is one.
+    /// The machine that hosts all nodes, if they share one.
     #[must_use]
     pub fn shared_host(&self) -> Option<HostId> {
         let first = machine_of(self.0.first()?)?;
@@ -69,13 +69,13 @@ impl Nodes {
     }
 }
 
-/// What identifies the machine of a node. Windows numbers its boots, so different machines have the same id.
+/// Identifies a node's machine by its boot id. Not for Windows, where the boot id is a counter and so is not unique.
 fn machine_of(node: &NodeView) -> Option<&str> {
     (!node.boot_id.is_empty() && node.os != "windows").then_some(&node.boot_id)
 }
 
-/// The CPUs that this program may use, if it runs on a machine. Nodes that a CI job starts in its own container have the
-/// same quota, but report the whole machine.
+/// This process's CPU quota if it runs on `machine`, or else infinity. Nodes that a CI job starts in its own container
+/// share that quota, but report the whole machine.
 fn local_cpu_quota(machine: &str) -> f64 {
     static BOOT_ID: LazyLock<String> = LazyLock::new(|| {
         std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default()
@@ -86,7 +86,8 @@ fn local_cpu_quota(machine: &str) -> f64 {
 }
 
 impl NodeRequests {
-    /// Reads what is requested now. Before a run, that is not there for its specs.
+    /// Reads the resource requests of all current pods. Before a run, these requests are the capacity that specs cannot
+    /// use.
     ///
     /// # Errors
     /// If the pods cannot be read.
@@ -109,8 +110,8 @@ impl NodeRequests {
         Self(nodes)
     }
 
-    /// What is left of the nodes that can run specs now, and are short of nothing. `None` if there is no such node:
-    /// then the specs that can pass need none.
+    /// The free capacity of the usable nodes without resource pressure. `None` if there is no such node, in which case
+    /// only specs that need no node can pass.
     ///
     /// # Errors
     /// If the nodes cannot be read.
@@ -118,7 +119,8 @@ impl NodeRequests {
         Ok(self.free_capacity_on(&Nodes::read(cluster).await?))
     }
 
-    /// [`Self::room`] on these nodes.
+    /// Returns the free capacity of those `nodes` that are usable and have no resource pressure, or `None` if there are
+    /// none.
     #[doc(hidden)]
     #[must_use]
     pub fn free_capacity_on(&self, nodes: &Nodes) -> Option<Capacity> {
@@ -135,15 +137,15 @@ impl NodeRequests {
             && self.free_pod_capacity(node) != Some(0)
     }
 
-    /// How many more pods a node can have; `None` if it does not say.
+    /// How many more pods fit on a node; `None` if it reports no limit.
     pub(super) fn free_pod_capacity(&self, node: &NodeView) -> Option<u32> {
         let taken = self.0.get(&node.name).map_or(0.0, |requested| requested.pods);
         // The cast saturates.
         (node.pods > 0.0).then_some((node.pods - taken) as u32)
     }
 
-    /// Adds up what is free. Nodes in containers, such as kind's, each report their whole host. So the processors and
-    /// the memory of one machine count once.
+    /// Nodes in containers, such as kind's, each report their whole host, so each machine's CPUs and memory are counted
+    /// once.
     fn sum_free_capacity(&self, nodes: &[NodeView]) -> Option<Capacity> {
         let is_healthy = |node: &&NodeView| node.is_usable() && node.pressure.is_empty();
         let mut usable = Vec::from_iter(nodes.iter().filter(is_healthy));
@@ -190,7 +192,7 @@ pub async fn pod_wait(cluster: &Cluster, deadline: Duration) -> Option<Duration>
 fn median_wait(pods: &[Pod], now: Timestamp) -> Duration {
     let age =
         |pod: &Pod| now.duration_since(pod.metadata.creation_timestamp.as_ref()?.0).try_into().ok();
-    // The probe starts many pods at once, and some of them are slow on purpose.
+    // Ignore Multibeam's own probe pods: many start at once, and some are slow on purpose.
     let is_probe_pod =
         |pod: &Pod| pod.metadata.namespace.as_deref().is_some_and(ScratchPurpose::is_scratch_name);
     let ages = pods.iter().filter(|pod| is_starting(pod) && !is_probe_pod(pod)).filter_map(age);

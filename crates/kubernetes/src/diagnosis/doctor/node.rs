@@ -1,4 +1,4 @@
-//! Reduces a node to what decides whether Kubernetes' suite can use it.
+//! Extracts the properties of a Node that determine whether Kubernetes' suite can use it.
 
 use std::net::IpAddr;
 
@@ -8,18 +8,18 @@ use k8s_openapi::api::core::v1::{Node, NodeCondition, NodeStatus};
 use super::quantity::parse_quantity;
 use crate::leftovers::cleanup::field_last_written_at;
 
-/// A taint of control planes. The suite does not wait for nodes that have it.
+/// The suite does not wait for nodes with this taint.
 pub(super) const CONTROL_PLANE_TAINT: &str = "node-role.kubernetes.io/control-plane";
 
-/// What the checks need to know of a node.
+/// The properties of a node that the checks need.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct NodeView {
     pub(crate) name: String,
-    /// Whether its kubelet says that it is ready and has a network, and no controller disagrees.
+    /// Whether the node is Ready, has a network, and has no `NoExecute` taint for being not ready or unreachable.
     pub(crate) ready: bool,
-    /// Whether its kubelet has stopped reporting.
+    /// Whether the kubelet has stopped reporting.
     pub(super) has_stopped_reporting: bool,
-    /// When its readiness or its taints last changed, at the latest.
+    /// An upper bound for when the node's readiness or taints last changed.
     pub(super) changed_at: Option<Timestamp>,
     pub(crate) cordoned: bool,
     /// Keys of the taints that keep pods away.
@@ -28,20 +28,20 @@ pub(crate) struct NodeView {
     pub(crate) os: String,
     /// Such as `amd64`.
     pub(super) arch: String,
-    /// Identifies its running kernel, which nodes in containers share with their host. Empty if it is unknown.
+    /// Identifies the running kernel, which nodes in containers share with their host. Empty if unknown.
     pub(super) boot_id: String,
-    /// Its internal addresses, or else its external ones, to which specs fall back too.
+    /// The internal addresses, or else the external ones. Specs use the same fallback.
     pub(crate) ips: Vec<IpAddr>,
     pub(super) external_ips: Vec<IpAddr>,
-    /// What it runs short of, such as `DiskPressure`.
+    /// The active pressure conditions, such as `DiskPressure`.
     pub(super) pressure: Vec<String>,
-    /// How many pods it can have.
+    /// Allocatable pods.
     pub(super) pods: f64,
-    /// CPUs that pods can request.
+    /// Allocatable CPUs.
     pub(super) cpu: f64,
-    /// Whether it is a container of minikube, which has a CPU quota but reports all CPUs of its host.
+    /// Whether the node is a minikube container, which has a CPU quota but reports all CPUs of its host.
     pub(super) has_hidden_quota: bool,
-    /// Bytes that pods can request.
+    /// Allocatable memory in bytes.
     pub(super) memory: f64,
 }
 
@@ -94,7 +94,7 @@ impl NodeView {
                 .collect(),
             pods: allocatable("pods"),
             cpu: allocatable("cpu"),
-            // Its virtual machines run Buildroot.
+            // minikube's virtual machines, unlike its containers, run Buildroot.
             has_hidden_quota: labels.contains_key("minikube.k8s.io/name")
                 && status
                     .node_info

@@ -1,4 +1,4 @@
-//! Reduces a pod to what decides whether it keeps Kubernetes' suite waiting, or takes capacity from it.
+//! Extracts a Pod's readiness and resource requests, for the `doctor` checks.
 
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::{Pod, PodCondition, PodSpec};
@@ -7,7 +7,7 @@ use multibeam_probe::state::ContainerWaitReason;
 use super::quantity::parse_quantity;
 use crate::pods::state::waiting_reason_and_message;
 
-/// What the checks need to know of a pod.
+/// The properties of a pod that the checks need.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct PodView {
     pub(super) namespace: String,
@@ -21,13 +21,13 @@ pub(super) struct PodView {
     pub(super) changed_at: Option<Timestamp>,
     /// When the pod was created, if it is not ready yet and none of its containers is failing.
     pub(super) starting_since: Option<Timestamp>,
-    /// Whether a controller looks after it, and replaces it when it fails.
+    /// Whether a controller owns the pod, and so replaces it when it fails.
     pub(super) has_controller: bool,
     /// Why it was not assigned to a node, if the scheduler has said so.
     pub(super) unscheduled_reason: Option<String>,
-    /// CPUs that it requests.
+    /// Requested CPUs.
     pub(super) cpu: f64,
-    /// Bytes that it requests.
+    /// Requested memory in bytes.
     pub(super) memory: f64,
 }
 

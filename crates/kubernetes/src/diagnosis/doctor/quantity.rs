@@ -1,6 +1,6 @@
-//! Amounts as Kubernetes writes them: `1930m`, `2`, `3986004Ki`, `1e3`.
+//! Parses Kubernetes resource quantities, such as `1930m`, `2`, `3986004Ki`, and `1e3`.
 
-/// The number that a quantity stands for; `None` if it is not one.
+/// Returns `None` if `text` is not a valid quantity.
 pub(super) fn parse_quantity(text: &str) -> Option<f64> {
     const UNITS: [(&str, f64); 16] = [
         ("Ki", 1024.0),
@@ -20,7 +20,7 @@ pub(super) fn parse_quantity(text: &str) -> Option<f64> {
         ("E", 1e18),
         ("", 1.0),
     ];
-    // `1E` is an exa, and `1E3` has an exponent.
+    // In `1E`, the `E` is the suffix exa. In `1E3`, it starts an exponent.
     let suffix = UNITS.iter().find(|(unit, _)| text.ends_with(unit))?;
     let number: f64 = text[..text.len() - suffix.0.len()].parse().ok()?;
     number.is_finite().then_some(number * suffix.1)

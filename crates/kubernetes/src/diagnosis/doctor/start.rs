@@ -1,7 +1,7 @@
 //! Decides whether Kubernetes' suite can start on a cluster now, later, or never, and with which flags. No clock, no I/O.
 //!
-//! The suite waits 30 minutes for every node that is not ready or has a taint, and then fails. Flags make it go on
-//! without them. A node that may still be starting is waited for first, and no flag is given if no node would be left.
+//! The suite waits 30 minutes for every node that is not ready or has a taint, and then fails. Flags make it ignore
+//! such nodes. Multibeam first waits for nodes that may still be starting, and passes no flags if no node is usable.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,26 +15,26 @@ use super::pod::PodView;
 use super::{NO_WAIT_FOR_PODS, abbreviated_list};
 use crate::leftovers::cleanup::{has_e2e_key_prefix, is_controller_taint};
 
-/// How long nodes are waited for if none is usable. The suite waits as long.
+/// How long to wait if no node is usable. Matches the suite's own timeout.
 const WAIT_FOR_FIRST_NODE: Duration = Duration::from_mins(30);
 
-/// How long nodes are waited for if only one is usable. Conformance needs two.
+/// How long to wait if only one node is usable. Conformance needs two.
 const WAIT_FOR_SECOND_NODE: Duration = Duration::from_mins(10);
 
-/// How long further nodes, and the pods in kube-system, are waited for.
+/// How long to wait for further nodes, and for the pods in kube-system.
 const WAIT_FOR_OTHER_NODES_AND_PODS: Duration = Duration::from_mins(5);
 
-/// How long a node is waited for whose kubelet has stopped reporting, as during a reboot.
+/// How long to wait for a node whose kubelet has stopped reporting, as during a reboot.
 const WAIT_FOR_UNRESPONSIVE_NODE: Duration = Duration::from_mins(2);
 
-/// How long a node with an unknown taint is waited for after another one has become usable during the wait.
+/// How long to wait for a node with an unknown taint, after another node became usable during the wait.
 const WAIT_FOR_UNKNOWN_TAINT: Duration = Duration::from_mins(1);
 
-/// After this long, a wait is no longer at its first look.
+/// A problem that looks permanent ends the wait only if it is found within this period.
 const INITIAL_CHECK_PERIOD: Duration = Duration::from_mins(1);
 
-/// Words in the keys of taints that an agent or a controller removes once the node works, as those of Cilium, cloud
-/// controllers, Cluster API, Karpenter, and storage drivers.
+/// Substrings of taint keys that are removed automatically once the node works. Cilium, cloud controllers, Cluster API,
+/// Karpenter, and storage drivers set such taints.
 const STARTUP_TAINT_KEYWORDS: [&str; 8] = [
     "not-ready",
     "notready",
@@ -46,7 +46,7 @@ const STARTUP_TAINT_KEYWORDS: [&str; 8] = [
     "readiness",
 ];
 
-/// What the user's own flags say about the suite's wait. They win over ours.
+/// The user's flags for the suite's startup wait. They override the flags that Multibeam computes.
 #[derive(Clone, Debug, Default)]
 pub struct UserWaitFlags {
     /// `--allowed-not-ready-nodes`.
@@ -59,12 +59,12 @@ pub struct UserWaitFlags {
     pub min_pods: Option<i64>,
 }
 
-/// Something that may still be starting.
+/// Nodes or pods that may still be starting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct PendingStartup {
-    /// Its names and states, for people.
+    /// A human-readable list of the nodes or pods.
     pub(super) description: String,
-    /// How long it is still waited for.
+    /// How much longer to wait.
     pub(super) remaining: Duration,
 }
 
@@ -76,7 +76,7 @@ impl fmt::Display for PendingStartup {
     }
 }
 
-/// What the suite looks at before its first spec.
+/// The nodes and pods that the suite checks before its first spec.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StartupState<'a> {
     pub(super) nodes: &'a [NodeView],
@@ -90,9 +90,10 @@ pub(super) struct StartupState<'a> {
 }
 
 impl<'a> StartupState<'a> {
-    /// What is worth waiting for, after this much time of waiting.
+    /// The nodes, or else the pods, that are still worth waiting for. `waited` is the time spent so far.
     pub(super) fn pending(&self, waited: Duration) -> Option<PendingStartup> {
-        // A wait that has begun goes on, although its nodes get older meanwhile.
+        // A node that has not changed for long looks permanently blocked. If it reaches that age only during the wait,
+        // keep waiting.
         if self.permanent_blocker().is_some()
             && (waited < INITIAL_CHECK_PERIOD || self.blocking_nodes().is_empty())
         {
@@ -110,7 +111,7 @@ impl<'a> StartupState<'a> {
         }
     }
 
-    /// The nodes that are worth waiting for, each with the time that it has left.
+    /// The nodes that are worth waiting for, each with its remaining wait time.
     pub(super) fn starting_nodes(&self, waited: Duration) -> Vec<(&'a NodeView, Duration)> {
         let usable = self.usable_node_count();
         let max_wait = self.user_flags.timeout.unwrap_or(WAIT_FOR_FIRST_NODE);
@@ -126,7 +127,8 @@ impl<'a> StartupState<'a> {
                 1 => WAIT_FOR_SECOND_NODE,
                 _ => WAIT_FOR_OTHER_NODES_AND_PODS,
             };
-            // The others get their time anew whenever a node becomes usable. A silent one is not about to follow.
+            // Each node that becomes usable restarts the timers of the others, except for those whose kubelet has
+            // stopped reporting.
             let spent = self.age(node.changed_at).max(waited);
             let spent =
                 if node.has_stopped_reporting { spent } else { spent.min(self.since_progress()) };
@@ -158,7 +160,8 @@ impl<'a> StartupState<'a> {
         Some(PendingStartup { description: abbreviated_list(&names), remaining })
     }
 
-    /// Why the suite cannot start, however long it waits. A cluster without nodes may be meant so.
+    /// Why the suite cannot start, however long it waits. A cluster without nodes is not reported, as that may be
+    /// intentional.
     pub(super) fn permanent_blocker(&self) -> Option<String> {
         let blocking = self.blocking_nodes();
         let has_leftover_taint =
@@ -179,7 +182,7 @@ impl<'a> StartupState<'a> {
         let has_new_pods = self
             .system_pods()
             .any(|pod| pod.starting_since.is_some() && !is_old(pod.starting_since));
-        // A kubelet that has never reported is not about to.
+        // A kubelet that has never reported is not expected to start.
         let is_settled =
             |node: &&NodeView| is_old(node.changed_at) || !node.ready && node.changed_at.is_none();
         let nothing_is_starting =
@@ -221,14 +224,15 @@ impl<'a> StartupState<'a> {
         if self.tolerates(nodes.len()) { Vec::new() } else { nodes }
     }
 
-    /// Whether the user lets the suite start without so many nodes or pods.
+    /// Whether the user's flags let the suite start although `missing` nodes or pods are not ready.
     fn tolerates(&self, missing: usize) -> bool {
         usize::try_from(self.user_flags.allowed_nodes.unwrap_or(0))
             .ok()
             .is_none_or(|allowed| missing <= allowed)
     }
 
-    /// Whether what keeps specs from a node may end by itself. An unknown taint may, while the node's agents start.
+    /// Whether the node may become usable without intervention. An unknown taint may be temporary while system pods
+    /// start on the node.
     fn may_recover(&self, node: &NodeView) -> bool {
         let is_temporary = |key: &String| {
             is_controller_taint(key)
@@ -259,13 +263,12 @@ impl<'a> StartupState<'a> {
         self.pods.iter().filter(|pod| pod.namespace == "kube-system")
     }
 
-    /// The names of the nodes that are not ready.
     pub(super) fn not_ready_nodes(&self) -> BTreeSet<&'a str> {
         self.nodes.iter().filter(|node| !node.ready).map(|node| node.name.as_str()).collect()
     }
 
-    /// Whether a lost node keeps pods in kube-system from becoming ready: its own, or their replacements that fit nowhere
-    /// else. The suite allows for them only after it has waited ten minutes.
+    /// Whether kube-system pods are stuck because a node is not ready: they are on that node, or are replacements that
+    /// fit nowhere else. The suite tolerates them only after waiting ten minutes.
     fn has_stranded_pods(&self) -> bool {
         let not_ready = self.not_ready_nodes();
         let mut pods = self.system_pods().filter(|pod| pod.phase != "Succeeded");
@@ -273,8 +276,8 @@ impl<'a> StartupState<'a> {
             && pods.any(|pod| pod.node.as_deref().is_none_or(|node| not_ready.contains(node)))
     }
 
-    /// The flag for the taints of ready nodes. It replaces the default, so it repeats that. Taints of suites have to be
-    /// removed.
+    /// Builds `--non-blocking-taints` from the taints of ready nodes. The flag overrides the default, so it includes
+    /// the control plane taint. Taints left by suites are excluded, because they must be removed.
     fn non_blocking_taints_flag(&self) -> Option<String> {
         let nodes = self.nodes.iter().filter(|node| node.ready && !node.cordoned);
         let keys = nodes.flat_map(|node| &node.taints).map(String::as_str);
@@ -285,8 +288,8 @@ impl<'a> StartupState<'a> {
             .then(|| format!("--non-blocking-taints={CONTROL_PLANE_TAINT},{}", keys.join(",")))
     }
 
-    /// The value for `--allowed-not-ready-nodes`. The suite compares it with its nodes that are not ready, also cordoned
-    /// ones, and with the pods in kube-system that are not ready. A lost node has some such pods.
+    /// The value for `--allowed-not-ready-nodes`. The suite applies this limit both to unready nodes, including
+    /// cordoned ones, and to unready pods in kube-system. An unready node has several such pods.
     fn allowed_not_ready(&self) -> usize {
         let not_ready = self.not_ready_nodes();
         let is_stranded = |pod: &&PodView| {

@@ -8,39 +8,37 @@ use super::collect::nodes_and_system_pods;
 use super::start::{StartupState, UserWaitFlags};
 use crate::client::Cluster;
 
-/// How long one look may take.
 const POLL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The pause between two looks.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How many looks in a row may fail during a wait. The API server of a new cluster may restart.
+/// How many consecutive polls may fail during a wait. The API server of a new cluster may restart.
 const MAX_FAILED_POLLS: u32 = 30;
 
-/// How often the first look is repeated.
+/// How often the first poll is retried.
 const MAX_FIRST_POLL_RETRIES: u32 = 3;
 
 /// Keeps the suite from waiting for its nodes a second time.
 const NO_SECOND_WAIT: &str = "--node-schedulable-timeout=1s";
 
-/// How the suite has to start after the wait.
+/// The result of [`wait_for_cluster_startup`].
 #[derive(Clone, Debug, Default)]
 pub struct StartupWaitResult {
-    /// The flags with which it continues without some nodes.
+    /// The flags that make the suite ignore unusable nodes.
     pub flags: Vec<String>,
     /// How many nodes can run test pods.
     pub usable_nodes: usize,
 }
 
-/// Waits until the suite can start, or until waiting no longer helps. `notify` gets lines for people.
-/// A cluster that does not show its nodes is left to the suite.
+/// Waits until the suite can start, or until waiting no longer helps. `notify` receives progress messages. Gives up if
+/// the nodes cannot be listed, which leaves the wait to the suite.
 pub async fn wait_for_cluster_startup<Notification: Future<Output = ()>>(
     cluster: &Cluster,
     user_flags: &UserWaitFlags,
     notify: impl Fn(String) -> Notification,
 ) -> StartupWaitResult {
     let (started_at, name) = (Instant::now(), cluster.name());
-    // The end of the wait that was announced last.
+    // The deadline that was last announced to the user.
     let mut announced: Option<Instant> = None;
     let (mut failed_polls, mut usable, mut last_progress) = (0, None, None);
     loop {

@@ -1,5 +1,5 @@
-//! The environment of Kubernetes' suite. Its specs expect kubectl and client-go to behave as in the official image,
-//! where nobody has configured them.
+//! Lists the environment variables that Kubernetes' suite must not inherit. Its specs expect kubectl and client-go to
+//! have default settings, as in the official image.
 //!
 //! Everything else is inherited, because exec plugins and proxies may need any of it. That includes HOME and
 //! KUBECACHEDIR, below which plugins keep their tokens, and the variables for mirrors and SSH, which people set for

@@ -1,4 +1,4 @@
-//! Programs, and the dynamic loader and libraries that they need.
+//! Finds the dynamic loader and shared libraries that a binary needs.
 
 use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
@@ -8,20 +8,20 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What the kernel has started. The link still works after the file was replaced by another version.
+/// The file that the kernel executed. The link still works after that file is replaced by another version.
 const PROC_SELF_EXE: &str = "/proc/self/exe";
 
 /// The name of the loader among the libraries.
 const LOADER: &str = "ld.so";
 
-/// What glibc before 2.34 loads only when it resolves a name. Those of another version do not fit.
+/// Libraries that glibc before 2.34 loads lazily for name resolution. They must match its version.
 const RESOLVERS: [&str; 3] = ["libnss_dns.so.2", "libnss_files.so.2", "libresolv.so.2"];
 
-/// A program, and the way to start it.
+/// A binary, and how to start it.
 #[derive(Clone, Debug)]
 pub struct Executable {
     file: PathBuf,
-    /// The options of the loader, if this is the running program and was started as `LOADER OPTIONS FILE`.
+    /// The loader's options, if this is the current binary and was started as `LOADER OPTIONS FILE`.
     loader_options: Option<Vec<OsString>>,
 }
 
@@ -38,18 +38,20 @@ pub enum LoadError {
 }
 
 impl Executable {
-    /// The program in a file.
+    /// The binary at a path.
     pub fn at(file: impl Into<PathBuf>) -> Self {
         Self { file: file.into(), loader_options: None }
     }
 
-    /// The running program. If a loader was told to start it, `/proc/self/exe` is that loader.
+    /// The current process's binary. Unlike `/proc/self/exe`, this is correct even if it was started through an
+    /// explicit loader.
     #[must_use]
     pub fn running() -> Self {
         Self::through_loader().unwrap_or_else(|| Self::at(PROC_SELF_EXE))
     }
 
-    /// The running program, if a loader has started it. The loader hides its options from the arguments, but /proc has them.
+    /// The current binary, if it was started through an explicit loader. The loader removes its options from argv, but
+    /// `/proc/self/cmdline` still has them.
     fn through_loader() -> Option<Self> {
         let exe = fs::read_link(PROC_SELF_EXE).ok()?;
         exe.file_name().filter(|name| name.as_bytes().starts_with(b"ld"))?;
@@ -62,7 +64,7 @@ impl Executable {
         Some(Self { file, loader_options: Some(options) })
     }
 
-    /// The file with the program.
+    /// The path of the binary.
     #[must_use]
     pub fn file(&self) -> &Path {
         &self.file
@@ -72,7 +74,8 @@ impl Executable {
         self.loader_options.is_some()
     }
 
-    /// A command that starts the program. No variable names its libraries, so its own children do not get them.
+    /// A command that starts the binary. The library path is not set in the environment, so its children do not inherit
+    /// it.
     #[must_use]
     pub fn command(&self) -> Command {
         let Some(options) = &self.loader_options else { return Command::new(&self.file) };
@@ -81,8 +84,8 @@ impl Executable {
         command
     }
 
-    /// The files with which the program runs on any Linux of its architecture, by the names under which they are looked for.
-    /// The loader is `ld.so`. There are none for a static program or a script. `env` is added to the environment.
+    /// The loader (as `ld.so`) and shared libraries that let the binary run on any Linux of its architecture, keyed by
+    /// soname. Empty for a static binary or a script. `env` is added to the environment.
     ///
     /// # Errors
     /// If this host cannot start it.
@@ -138,7 +141,7 @@ fn loader_of(program: &Path) -> Option<PathBuf> {
     let (table_offset, size, count) = (read_uint(32, 8)?, read_uint(54, 2)?, read_uint(56, 2)?);
     let mut headers = (0..count).map(|index| table_offset.saturating_add(index * size));
     let header = headers.find(|offset| read_uint(*offset, 4) == Some(3))?;
-    // No path is longer.
+    // 4096 is `PATH_MAX`.
     let mut path = vec![0; usize::try_from(read_uint(header + 32, 8)?.min(4096)).ok()?];
     file.read_exact_at(&mut path, read_uint(header + 8, 8)?).ok()?;
     Some(OsStr::from_bytes(path.split(|byte| *byte == 0).next()?).into())

@@ -1,4 +1,4 @@
-//! Installs this program in a directory, with its loader and libraries if it needs them.
+//! Installs the `multibeam` binary in a directory, with its loader and libraries if it needs them.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, Permissions};
@@ -10,13 +10,14 @@ use multibeam_files::AtomicFile;
 
 use super::Executable;
 
-/// The name of the program, or of the script that starts it.
+/// The file name of the binary, and of its launcher script.
 const BINARY_NAME: &str = "multibeam";
 
-/// The directory beside the [`LAUNCHER_SCRIPT`] with the program itself, the loader, and the libraries.
+/// The directory next to the [`LAUNCHER_SCRIPT`] that holds the binary, the loader, and the libraries.
 pub(crate) const LIBRARY_DIR: &str = "multibeam.lib";
 
-/// The script that starts the program with its own loader. Paths are absolute, as the program starts itself elsewhere too.
+/// The script that starts the binary with the bundled loader. It makes paths absolute, because the binary also starts
+/// itself from other directories.
 pub(crate) const LAUNCHER_SCRIPT: &str = r#"#!/bin/sh
 lib=${0%/*}/multibeam.lib
 case $lib in /*) ;; *) lib=$PWD/$lib ;; esac
@@ -24,8 +25,8 @@ exec "$lib/ld.so" --library-path "$lib" "$lib/multibeam" "$@"
 "#;
 
 impl Executable {
-    /// Copies the program into a directory, as `multibeam`. If it runs with a loader and libraries of its own, they are
-    /// copied too, and `multibeam` is a script.
+    /// Copies the binary into a directory, as `multibeam`. If it runs with a bundled loader and libraries, they are
+    /// copied too, and `multibeam` is a launcher script.
     ///
     /// # Errors
     /// If a file cannot be read or written.
@@ -51,7 +52,7 @@ impl Executable {
     }
 }
 
-/// Puts a new file in the place of `path`, because a running program cannot be overwritten.
+/// Replaces `path` by renaming a new file, because a running binary cannot be overwritten.
 fn replace(path: &Path, mut content: impl io::Read, mode: Permissions) -> io::Result<()> {
     AtomicFile::new(path, path.with_file_name(".multibeam.new"))
         .write_with(|new| io::copy(&mut content, new).and_then(|_| new.set_permissions(mode)))

@@ -1,4 +1,4 @@
-//! What Kubernetes' suite finds in the official image, and this host may lack.
+//! Checks this host for the suite's dependencies that the official image provides: glibc, `kubectl`, and `diff`.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -13,13 +13,13 @@ use tokio::time::timeout;
 use super::{Executable, LoadError};
 use crate::diagnosis::doctor::{Finding, Severity};
 
-/// The way out that works on every host.
+/// The workaround that applies to every host.
 const IN_CLUSTER_HINT: &str = "or run the suite in pods with --in-cluster";
 
 /// How long kubectl may take to print its version.
 const VERSION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A suite, and how it is started.
+/// A suite's command line and environment, for checking that this host can run it.
 #[derive(Clone, Copy, Debug)]
 pub struct SuiteHostCheck<'a> {
     /// The suite's binary.
@@ -28,12 +28,12 @@ pub struct SuiteHostCheck<'a> {
     pub directory: &'a Path,
     /// The suite's arguments.
     pub args: &'a [String],
-    /// What is added to the suite's environment.
+    /// Additional environment variables for the suite.
     pub env: &'a BTreeMap<String, String>,
 }
 
 impl<'a> SuiteHostCheck<'a> {
-    /// A suite without any settings.
+    /// Creates a check for `binary`, without arguments or additional environment variables.
     #[must_use]
     pub fn of(binary: &'a Path) -> Self {
         static EMPTY_ENV: BTreeMap<String, String> = BTreeMap::new();
@@ -47,8 +47,8 @@ impl<'a> SuiteHostCheck<'a> {
         Some(load_error_finding(&self.binary.display().to_string(), &error, Severity::Error))
     }
 
-    /// The programs that specs of Kubernetes' suite start, and that are missing. `is_selected` says whether the text
-    /// of a spec that will run contains some words.
+    /// Reports missing commands that selected specs run. `is_selected` returns whether any selected spec's text
+    /// contains a substring.
     pub fn missing_programs(&self, is_selected: impl Fn(&str) -> bool) -> Vec<Finding> {
         let mut findings = Vec::new();
         let kubectl = self.kubectl();
@@ -100,7 +100,7 @@ impl<'a> SuiteHostCheck<'a> {
         matches!(output, Ok(Ok(output)) if String::from_utf8_lossy(&output.stdout).contains(" v1.34."))
     }
 
-    /// Where the suite finds a program.
+    /// Resolves a command as the suite would, with its `PATH` and working directory.
     fn find_command(&self, program: &str) -> Option<PathBuf> {
         let dirs = if program.contains('/') {
             vec![PathBuf::new()]
@@ -118,8 +118,8 @@ impl<'a> SuiteHostCheck<'a> {
     }
 }
 
-/// What this host lacks for the suite of a release, before that is downloaded. Its kubectl comes with it. `env` is
-/// added to its environment.
+/// Checks this host for an official suite's dependencies. kubectl is not checked, because it is downloaded with the
+/// suite. `env` is added to the suite's environment.
 #[must_use]
 pub fn missing_for_official_suite(env: &BTreeMap<String, String>) -> Vec<Finding> {
     let loader = match std::env::consts::ARCH {

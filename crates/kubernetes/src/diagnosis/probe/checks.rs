@@ -1,4 +1,6 @@
-//! Carries out a probe's checks of pods, network, and controllers. The [`CheckTracker`] records the outcomes, and says when to end.
+//! Runs the checks of the probe, which tests a cluster's pods, networking, and controllers. A [`Path`] identifies a
+//! check and the nodes involved. The [`CheckTracker`] records each check as passed, failing, waiting, or skipped, and
+//! decides when the probe is finished.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -18,21 +20,22 @@ use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::pods::exec::{self, ExecOutcome};
 use crate::pods::namespace::ScratchNamespace;
 
-/// How much of a round's output is read. It has a short line for each of at most a hundred checks.
+/// The output limit for one round (a script of network checks). It prints a short line for each of at most a hundred
+/// checks.
 const MAX_OUTPUT_BYTES: u64 = 64 << 10;
 
-/// Pods of healthy nodes start within this many polls. Only then are events and nodes read.
+/// Pods on healthy nodes start within this many polls. Events and nodes are read only after that.
 const POD_START_POLLS: u32 = 6;
 
 /// Why an object cannot be read.
 enum ReadError {
-    /// The user may not read it, in the words of the server.
+    /// Access is forbidden. Holds the server's message.
     Forbidden(String),
-    /// Another try may work.
+    /// A retry may succeed.
     Unavailable,
 }
 
-/// What the checks share.
+/// The state shared by all checks.
 pub(super) struct ProbeRunner<'a> {
     pub(super) cluster: &'a Cluster,
     pub(super) scratch: &'a ScratchNamespace,
@@ -86,7 +89,7 @@ impl ProbeRunner<'_> {
         }
     }
 
-    /// Follows the pods and their endpoints. Time counts against a check only while this gets answers.
+    /// Polls the pods and their endpoints. The checks' timers advance only while these polls succeed.
     async fn poll_until_finished(&self) {
         let (mut last_poll, mut polls) = (Instant::now(), 0);
         while !self.tracker().is_settled() {
@@ -162,7 +165,6 @@ impl ProbeRunner<'_> {
         }
     }
 
-    /// All checks of one node.
     async fn check_node(&self, index: usize) {
         let name = &self.topology.nodes[index].name;
         if !self.create_pods(index).await {
@@ -173,7 +175,7 @@ impl ProbeRunner<'_> {
                 self.pause().await;
             }
         };
-        // The kubelet has to ask its runtime for this.
+        // This endpoint also tests the container runtime, which the kubelet must query.
         let health = format!("/api/v1/nodes/{name}/proxy/runningpods/");
         let kubelet = async {
             sleep(self.settings.poll * POD_START_POLLS).await;
@@ -207,7 +209,7 @@ impl ProbeRunner<'_> {
         for pod in Role::ALL.map(pod).into_iter().chain(idle) {
             while let Err(error) = self.scratch.create_object("v1", "pods", &pod).await {
                 let detail = message_without_cluster(&error);
-                // A policy that admits the pods of specs, and refuses only ours, is no fault.
+                // A policy that rejects only probe pods, and admits those of specs, is not a fault.
                 let is_policy = detail.contains("webhook") || detail.contains("AdmissionPolicy");
                 let (namespace, image) = (&self.scratch.name, &self.settings.image);
                 if is_policy
@@ -232,14 +234,14 @@ impl ProbeRunner<'_> {
         true
     }
 
-    /// Repeats a request that the API server passes on, until the answer has the expected text.
+    /// Repeats a request that the API server proxies, until the response contains `expected`.
     async fn check_proxied_request(&self, path: Path, url: &str, expected: &str) {
         self.tracker().fail(path.clone(), None);
         loop {
             if let Ok(response) = self.cluster.connection.get(url, RetryBudget::None).await {
                 let text = status_message(&response.body);
                 let detail = format!("status {}: {}", response.status, redact(&text, []));
-                // The API server passes on the refusals of kubelets, which are faults.
+                // A 403 may also come from the kubelet, and that is a fault.
                 let is_from_api_server = text.contains(" is forbidden: ");
                 match response.status {
                     200 if text.contains(expected) => return self.tracker().pass(path),
@@ -255,7 +257,7 @@ impl ProbeRunner<'_> {
         }
     }
 
-    /// Lets the client of a node make its checks, as long as there are any.
+    /// Runs rounds of network checks in a node's client pod, while any are pending.
     async fn run_rounds(&self, index: usize) {
         let path = || Path::at(Check::Exec, &self.topology.nodes[index].name);
         let pods =

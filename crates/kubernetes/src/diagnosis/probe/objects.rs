@@ -1,4 +1,4 @@
-//! The pods, Services, and workloads with which a probe tries the network and the controllers of a cluster.
+//! Manifests of the pods, Services, and workloads that the probe uses to test a cluster's network and controllers.
 
 use multibeam_probe::{Role, Service};
 use serde_json::{Value, json};
@@ -6,25 +6,25 @@ use serde_json::{Value, json};
 use super::ProbeSettings;
 use crate::pods::namespace::ScratchNamespace;
 
-/// The service account of the pods. The default one is missing if its controller does not act.
+/// The pods' service account. `default` is missing if its controller is not running.
 pub(super) const SERVICE_ACCOUNT_NAME: &str = "probe";
 
 /// The only container of each pod.
 pub(super) const CONTAINER_NAME: &str = "agnhost";
 
-/// The pod that is left to the scheduler, and the workloads.
+/// The name of the pod that tests the scheduler, and of the workloads that test controllers.
 pub(super) const IDLE_OBJECT_NAME: &str = "idle";
 
 /// The label by which a Service finds the pods of its node.
 const SERVICE_LABEL: &str = "multibeam.dev/service";
 
-/// A controller, and how to see that it acts.
+/// Describes how to check that a controller is running.
 pub(super) struct ControllerCheck {
-    /// What the controller takes care of.
+    /// The resource that the controller manages, for messages.
     pub(super) resource: &'static str,
     /// The version, plural, and name of an object.
     pub(super) object: [&'static str; 3],
-    /// A JSON pointer to something that the controller writes into the object.
+    /// A JSON pointer to a field that the controller sets. Empty if it creates the whole object.
     pub(super) expected_field: &'static str,
 }
 
@@ -87,7 +87,7 @@ pub(super) fn pod(
     pod
 }
 
-/// A pod without a node, which shows whether the scheduler acts.
+/// A pod without `nodeName`, which tests the scheduler.
 pub(super) fn idle_pod(scratch: &ScratchNamespace, settings: &ProbeSettings) -> Value {
     let container = json!({"name": CONTAINER_NAME, "image": settings.image, "args": ["pause"]});
     let mut pod = scratch.pod_manifest(IDLE_OBJECT_NAME, None, container, settings.deadline);
@@ -102,7 +102,7 @@ pub(super) fn pin_to_node(pod: &mut Value, node: &str) {
     pod["spec"]["affinity"] = json!({"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}});
 }
 
-/// The Service of a node. Its ports are found by their names, so each leads to one pod.
+/// The Service for a node's probe pods. Its target ports are named, so each routes to exactly one pod.
 pub(super) fn service(scratch: &ScratchNamespace, index: usize) -> Value {
     let port = |name: &str, role: Role, protocol| json!({"name": name, "port": role.port(), "targetPort": name, "protocol": protocol});
     let name = Service::name(index);
@@ -118,7 +118,7 @@ pub(super) fn service(scratch: &ScratchNamespace, index: usize) -> Value {
             port("client", Role::Client, "TCP")]}})
 }
 
-/// A workload that makes no pods.
+/// A workload that creates no pods.
 pub(super) fn workload(
     scratch: &ScratchNamespace,
     settings: &ProbeSettings,

@@ -1,4 +1,5 @@
-//! Lets the checks of a probe go on after their usual time while they are inconclusive, and publishes what they suspect.
+//! Extends the deadline of a cluster health probe while its checks are inconclusive. Meanwhile publishes suspicions:
+//! faults that have not yet lasted long enough to count as proven.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -10,13 +11,13 @@ use tokio::time::{Instant, sleep};
 use crate::diagnosis::doctor::{Finding, INCONCLUSIVE_PROBE_CHECK, Severity};
 use crate::diagnosis::unix_millis;
 
-/// When a probe that is still inconclusive ends.
+/// The extended deadline, at which even an inconclusive probe stops.
 pub const EXTENDED_DEADLINE: Duration = Duration::from_secs(240);
 
 /// How often suspicions are published.
 const PUBLISH_INTERVAL: Duration = Duration::from_secs(1);
 
-/// What the two parts of one probe share. By default they get no extra time.
+/// The deadline extension shared by a probe's network checks and requirement checks. The default allows no extra time.
 #[derive(Debug, Default)]
 pub struct DeadlineExtension {
     limit: Duration,
@@ -39,7 +40,7 @@ impl DeadlineExtension {
         Self { limit: EXTENDED_DEADLINE, suspicions, has_network_fault: AtomicBool::new(false) }
     }
 
-    /// What is suspected now, as findings of a diagnosis that has proven no fault.
+    /// Converts the current suspicions into findings, for a diagnosis without a proven fault.
     #[must_use]
     pub fn findings(&self) -> Vec<Finding> {
         let Suspicions { faults, unmet, .. } = &*self.suspicions.borrow();
@@ -61,13 +62,13 @@ impl DeadlineExtension {
         findings.collect()
     }
 
-    /// How long checks with this usual time may take.
+    /// The time limit including any extension.
     pub(crate) fn extended_deadline(&self, base_deadline: Duration) -> Duration {
         self.limit.max(base_deadline)
     }
 
-    /// Runs `checks` until they finish, `stop` is ready, or they have had their time, and publishes what they suspect.
-    /// `problems` returns what they have found so far.
+    /// Runs `checks` until they finish, `stop` completes, or they time out, and publishes their suspicions. `problems`
+    /// returns the problems found so far.
     pub(crate) async fn run_with_deadline<P: Problem, T>(
         &self,
         base_deadline: Duration,
@@ -75,7 +76,7 @@ impl DeadlineExtension {
         stop: impl Future<Output = ()>,
         problems: impl Fn(Certainty) -> Vec<P>,
     ) -> ChecksOutcome<T> {
-        // The suspicions of an earlier probe stand until this one has its own, or has had its time.
+        // Keep an earlier probe's suspicions until this probe has new ones, or finishes.
         let mut has_published = false;
         let mut publish = |suspected: Vec<P>, is_final: bool| {
             has_published |= is_final || !suspected.is_empty();
@@ -131,7 +132,7 @@ mod tests {
 
     use super::*;
 
-    /// For how many seconds checks run whose problem is suspected and proven from these seconds on.
+    /// Returns how many seconds the checks run, given the seconds at which a problem becomes suspected and proven.
     async fn duration(has_network_fault: bool, suspected_from: u64, proven_from: u64) -> u64 {
         let (extension, start) = (DeadlineExtension::new(watch::Sender::default()), Instant::now());
         extension.set_network_fault(has_network_fault);

@@ -16,10 +16,10 @@ use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::diagnosis::doctor::node::NodeView;
 use crate::pods::namespace::ScratchNamespace;
 
-/// How many DNS servers are asked one by one.
+/// The maximum number of DNS servers to query individually.
 const MAX_DNS_SERVERS: usize = 4;
 
-/// Why a probe has not begun its checks.
+/// Why a probe could not start its checks.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum ProbeError {
     #[error("{}", message_without_cluster(.0))]
@@ -36,7 +36,7 @@ pub(super) enum ProbeError {
     Timeout,
 }
 
-/// Picks the nodes to probe, and creates a Service for each.
+/// Picks the nodes to probe, and creates a Service for each. Returns the addresses that the checks connect to.
 pub(super) async fn prepare(
     cluster: &Cluster,
     scratch: &ScratchNamespace,
@@ -74,7 +74,7 @@ pub(super) async fn prepare(
     };
     let nodes = join_all(sampled.into_iter().enumerate().map(node)).await;
     let dns = dns.map(|mut dns| {
-        // A server in the network of its host.
+        // A server without a node name uses the host network, so find its node by IP.
         for (name, server) in dns.servers.iter_mut().filter(|(name, _)| name.is_empty()) {
             let host = views.iter().find(|node| node.ips.contains(&server.ip()));
             *name = host.map_or_else(|| server.ip().to_string(), |node| node.name.clone());

@@ -5,7 +5,7 @@ use multibeam_probe::state::{ContainerWaitReason, is_start_error};
 
 use crate::pods::state::{terminated_state, waiting_reason_and_message};
 
-/// What became of an image on a node.
+/// The state of one image pull on one node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum PullState {
     /// The kubelet is still pulling the image.
@@ -14,7 +14,7 @@ pub(super) enum PullState {
     Present,
     /// The pull has failed, and the kubelet will try again.
     Failing(String),
-    /// The pull has failed for good.
+    /// The pull has failed permanently.
     Failed(String),
 }
 
@@ -29,7 +29,7 @@ impl PullState {
             return Self::Present;
         }
         if status.phase.as_deref() == Some("Failed") {
-            // A command that is missing is what the pod is made for.
+            // The pod's command is missing on purpose, so a start error means that the pull succeeded.
             let reason =
                 container.and_then(terminated_state).and_then(|ended| ended.reason.as_deref());
             if reason.is_some_and(|reason| is_start_error(reason) || reason == "Error") {

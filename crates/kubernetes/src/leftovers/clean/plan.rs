@@ -1,4 +1,6 @@
-//! Decides which objects of a cluster earlier runs have left, for `multibeam clean`. No clock, no I/O.
+//! Decides which objects of a cluster earlier runs have left behind, for `multibeam clean`. No clock, no I/O.
+//!
+//! A *mark* is the unique id that Multibeam puts into the field manager name of each suite process.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -23,32 +25,33 @@ const PROTECTED_NAMESPACES: [&str; 4] =
 /// suite has probably ended.
 const ACTIVE_SUITE_WINDOW: SignedDuration = SignedDuration::from_mins(60);
 
-/// A namespace that takes longer than this to go is probably stuck.
+/// A namespace that is terminating for longer than this is probably stuck.
 const DELETION_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 /// The objects of a cluster, with what is known about their origin.
 #[derive(Debug, Default)]
 pub(super) struct Inventory {
     state: Snapshot,
+    /// Objects of the kinds that `state` does not cover.
     others: Vec<OtherObject>,
-    /// Namespaces in which programs run suites.
+    /// Namespaces used by Sonobuoy, Hydrophone, or Multibeam.
     tools: Vec<ToolNamespace>,
-    /// When objects were made, by UID.
+    /// Creation times, by UID.
     created_at: BTreeMap<String, Timestamp>,
-    /// Who has written to objects besides suites and controllers, by UID.
+    /// For each UID, a field manager that is neither a suite nor a controller.
     other_writers: BTreeMap<String, String>,
-    /// The UIDs of the namespaces that were surely made for specs.
+    /// The UIDs of the namespaces that were certainly created for specs.
     spec_namespaces: BTreeSet<String>,
-    /// The UIDs of the namespaces whose deletion has just begun.
+    /// The UIDs of the namespaces that recently started terminating.
     terminating: BTreeSet<String>,
-    /// Whether to believe that a suite is Kubernetes' own because of its name.
+    /// Whether the binary name alone identifies Kubernetes' suite.
     trusts_binary_name: bool,
     /// Suites that may still be running.
     active_suites: Vec<String>,
     now: Timestamp,
 }
 
-/// What becomes of something that a run may have left, and why.
+/// Whether to remove a possible leftover, with the reason.
 enum RemovalDecision {
     Remove(String),
     Keep(String),
@@ -96,9 +99,9 @@ impl Inventory {
         }
     }
 
-    /// The programs that run suites in pods, each with its namespace.
+    /// The tools whose pods may indicate an active run, each with its namespace.
     pub(super) fn tools(&self) -> impl Iterator<Item = (Tool, &str)> {
-        // The pods of Multibeam in a namespace that is not its own show their run by the lock.
+        // A Multibeam run in a namespace that it did not create is detected by the run lock instead.
         let tools = self
             .tools
             .iter()
@@ -106,7 +109,7 @@ impl Inventory {
         tools.map(|namespace| (namespace.tool, namespace.name.as_str()))
     }
 
-    /// Says what can go, and what may be in use.
+    /// Sorts the objects into leftovers to remove and objects to keep.
     pub(super) fn plan(&self) -> Survey {
         let mut survey =
             Survey { now: self.now, busy: self.active_suites.clone(), ..Survey::default() };
@@ -153,7 +156,8 @@ impl Inventory {
     }
 
     fn plan_object(&self, survey: &mut Survey, kind: Kind, name: &str, object: &Object) {
-        // With a definition all its objects go, so the name must be one of Kubernetes' own tests, too.
+        // Deleting a CRD deletes all its objects, so an unmarked one must also be named like those of Kubernetes'
+        // tests.
         let is_foreign = kind == Kind::CustomResource
             && object.marks.is_empty()
             && !name.ends_with(".example.com");
@@ -189,7 +193,7 @@ impl Inventory {
         })
     }
 
-    /// Decides about an object that a test program has made. Whoever else has written to it may need it.
+    /// Decides on an object that a test binary created. It is kept if another client has also written to it.
     fn decide_by_creator(
         &self,
         object: &Object,
@@ -204,7 +208,7 @@ impl Inventory {
         })
     }
 
-    /// Decides about the work of a test program.
+    /// Decides on a change made by the test binary `client`.
     fn decide_by_client(&self, client: &str) -> RemovalDecision {
         let reason = format!("made by {client}");
         if self.is_kubernetes_suite(client) {
@@ -264,8 +268,8 @@ impl Inventory {
         }
     }
 
-    /// Whether a client is Kubernetes' suite. Multibeam marks its processes. Otherwise the tests of every Go package
-    /// called `e2e` have the same name.
+    /// Whether a field manager is certainly Kubernetes' suite. Multibeam's mark proves that. The name `e2e.test` does
+    /// not, because every Go package called `e2e` produces it.
     fn is_kubernetes_suite(&self, client: &str) -> bool {
         SuiteMark::of_manager(client).is_some()
             || (self.trusts_binary_name && is_e2e_suite_manager(client))
@@ -310,7 +314,7 @@ fn possibly_active_suites<'a>(
         else {
             continue;
         };
-        // A namespace that is stuck in its deletion is no sign of life.
+        // A terminating namespace does not indicate a running suite.
         if metadata.deletion_timestamp.is_none() && name_and_origin(metadata).1.marks.is_empty() {
             let newest = newest.entry(run).or_insert((created.0, name));
             *newest = (*newest).max((created.0, name));

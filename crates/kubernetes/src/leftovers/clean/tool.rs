@@ -14,13 +14,13 @@ use crate::pods::namespace::is_multibeam_namespace_name;
 use crate::pods::objects::{MANAGED_BY, RUN_LABEL};
 use crate::pods::state::terminated_state;
 
-/// The objects of one manifest are made within this time.
+/// Objects created within this time of each other are assumed to come from one manifest.
 const SAME_MANIFEST_WINDOW: SignedDuration = SignedDuration::from_secs(10);
 
 /// The annotation in which Sonobuoy keeps the status of its run.
 const SONOBUOY_STATUS: &str = "sonobuoy.hept.io/status";
 
-/// A program that runs suites in pods.
+/// A conformance tool that runs suites in pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Tool {
     Sonobuoy,
@@ -38,18 +38,19 @@ impl fmt::Display for Tool {
     }
 }
 
-/// A namespace that a program uses for running suites.
+/// A namespace in which a [`Tool`] runs suites.
 #[derive(Debug)]
 pub(super) struct ToolNamespace {
     pub(super) tool: Tool,
     pub(super) name: String,
     pub(super) uid: String,
-    /// Whether the program has surely made it, and not only used it.
+    /// Whether the tool certainly created the namespace, rather than only using it.
     pub(super) is_created_by_tool: bool,
 }
 
 impl ToolNamespace {
-    /// Recognises the namespace of a [`Tool`]; `None` if none has used it. `objects` includes the cluster's roles.
+    /// Returns `None` if no [`Tool`] has used the namespace. `objects` must include the ClusterRoles and their
+    /// bindings.
     pub(super) fn new(metadata: &ObjectMeta, objects: &[OtherObject]) -> Option<Self> {
         let (name, object) = name_and_origin(metadata);
         let labels = metadata.labels.clone().unwrap_or_default();
@@ -65,7 +66,7 @@ impl ToolNamespace {
             } else {
                 let mut roles = objects.iter().filter(|role| role_belongs_to(role, &name));
                 let (tool, role) = roles.find_map(|role| Some((Tool::from_object(role)?, role)))?;
-                // `sonobuoy gen | kubectl apply` makes the namespace together with the roles.
+                // `sonobuoy gen | kubectl apply` creates the namespace together with the roles.
                 let times = metadata.creation_timestamp.as_ref().zip(role.created_at.as_ref());
                 let is_same_manifest = times
                     .is_some_and(|(a, b)| a.0.duration_since(b.0).abs() <= SAME_MANIFEST_WINDOW);
@@ -75,13 +76,14 @@ impl ToolNamespace {
     }
 }
 
-/// Whether a role is for a program in this namespace: Sonobuoy uses a label, and Hydrophone the role's name.
+/// Whether a role belongs to a tool's namespace. Sonobuoy records the namespace in a label, and Hydrophone in the
+/// role's name.
 pub(super) fn role_belongs_to(role: &OtherObject, namespace: &str) -> bool {
     let name_suffix = role.name.rsplit_once(':').map(|(_, end)| end);
     role.labels.get("namespace").map(String::as_str).or(name_suffix) == Some(namespace)
 }
 
-/// Whether Multibeam has made an object with its label for the worker pods of a run.
+/// Whether an object has Multibeam's run label, and no other client created it.
 pub(super) fn is_multibeam_run_object(labels: &BTreeMap<String, String>, object: &Object) -> bool {
     labels.contains_key(RUN_LABEL) && may_be_created_by_multibeam(object)
 }
@@ -97,8 +99,8 @@ fn may_be_created_by_multibeam(object: &Object) -> bool {
 }
 
 impl Tool {
-    /// Whose labels an object has. Outside of their namespaces, Sonobuoy and Hydrophone make only a cluster role and
-    /// its binding.
+    /// Identifies the tool from an object's labels. Outside of their namespaces, Sonobuoy and Hydrophone create only a
+    /// ClusterRole and its binding.
     pub(super) fn from_object(object: &OtherObject) -> Option<Self> {
         let is_role =
             ["ClusterRole", "ClusterRoleBinding"].contains(&&*object.collection.kind.kind);
@@ -123,8 +125,8 @@ impl Tool {
         }
     }
 
-    /// Whether this pod of the program shows that a run is going on. Those of Sonobuoy and Hydrophone stay
-    /// after the end, because they keep the results.
+    /// Whether this pod of the tool indicates a run in progress. The pods of Sonobuoy and Hydrophone outlive the run,
+    /// because they hold the results.
     pub(super) fn has_active_run(self, pod: &Pod) -> bool {
         let status = pod.status.as_ref();
         let phase = status.and_then(|status| status.phase.as_deref()).unwrap_or_default();

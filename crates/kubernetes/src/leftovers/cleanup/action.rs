@@ -1,4 +1,4 @@
-//! What a clean-up does, and why.
+//! The actions that remove a suite's leftovers from a cluster, and their reasons.
 
 use std::fmt;
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::state::Taint;
 use crate::leftovers::mark::SuiteMark;
 
-/// What kind of thing an action is about.
+/// The kind of object or node property that an action changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -31,7 +31,7 @@ pub enum Kind {
     NodeCordon,
     /// An extended resource that a spec gave to a node.
     NodeResource,
-    /// Anything else outside of the suite's namespaces; its name says what it is.
+    /// Any other object outside of the suite's namespaces. Its display name includes its kind.
     Other,
 }
 
@@ -55,13 +55,13 @@ impl fmt::Display for Kind {
 /// The proof that an object or a change of a node is a leftover.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LeftoverEvidence {
-    /// A dead process created it.
+    /// The killed suite process with this id created the leftover.
     MadeBy(SuiteMark),
     /// It carries the `e2e-run` id of a dead process.
     E2eRun(String),
-    /// It was not there when the run began, and no suite process is running.
+    /// It did not exist when the run started, and no suite process is running.
     NewAndAlone,
-    /// An earlier run has left it. The text says what shows that.
+    /// An earlier run left it behind. The text describes the evidence.
     Leftover(String),
 }
 
@@ -96,7 +96,7 @@ pub enum Action {
         node: String,
         /// The label.
         key: String,
-        /// The label's value when the run began; `None` if the node did not have it.
+        /// The label's value when the run started; `None` if the node did not have it.
         value: Option<String>,
     },
     /// Remove a taint from a node.
@@ -130,7 +130,7 @@ pub enum Action {
 }
 
 impl Action {
-    /// The kind of thing that the action changes.
+    /// The kind of object or node property that the action changes.
     pub fn kind(&self) -> Kind {
         match self {
             Self::Delete { kind, .. } => *kind,
@@ -142,7 +142,7 @@ impl Action {
         }
     }
 
-    /// The name of the thing: an object's name, or node and key.
+    /// The display name of the action's target: an object's name, or a node and key.
     pub fn name(&self) -> String {
         match self {
             Self::Delete { name, .. } => name.clone(),
@@ -161,13 +161,13 @@ impl Action {
 /// An action and its reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// What to do.
+    /// The change to make.
     pub action: Action,
     /// The reason for the action.
     pub why: LeftoverEvidence,
 }
 
-/// A kind and, if it is namespaced, the namespace.
+/// A collection of API objects: their kind and, for a namespaced kind, their namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Collection {
     /// The kind.
@@ -184,7 +184,7 @@ impl Collection {
         }
     }
 
-    /// The name of an object in this collection, for people.
+    /// The display name of an object in this collection.
     pub(crate) fn object_display_name(&self, name: &str) -> String {
         match self.namespace {
             Some(namespace) => format!("{} {namespace}/{name}", self.kind.kind),

@@ -1,4 +1,4 @@
-//! Performs clean-ups: takes snapshots, carries out plans, and reports.
+//! Cleans up after killed suite processes: reads the cluster's state, executes the plan, and reports the results.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,13 +17,13 @@ use super::plan::{Scope, plan};
 use super::state::{Baseline, Snapshot};
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
 
-/// How often deleted objects are checked until they are gone.
+/// The interval for checking whether deleted objects still exist.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// One line of a [`CleanupReport`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
-    /// What kind of thing.
+    /// The kind of object or node property.
     pub kind: Kind,
     /// The name of the object, or the node and the key.
     pub name: String,
@@ -31,29 +31,29 @@ pub struct Entry {
     pub why: String,
 }
 
-/// What a clean-up did.
+/// The results of a clean-up.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CleanupReport {
-    /// Removed, or restored to what it was.
+    /// Items that were deleted or restored.
     pub removed: Vec<Entry>,
-    /// Should have been removed, but is still there.
+    /// Items that could not be removed.
     pub failed: Vec<Entry>,
-    /// New since the run began, but left alone.
+    /// Items that are new since the run started, but were kept.
     pub kept: Vec<Entry>,
-    /// Whether something failed for a cause that may pass by itself.
+    /// Whether a failure was transient, so that a retry may succeed.
     #[serde(skip)]
     pub is_cut_short: bool,
 }
 
 impl CleanupReport {
-    /// Whether everything that had to be removed is gone.
+    /// Whether every removal succeeded.
     pub fn is_clean(&self) -> bool {
         self.failed.is_empty()
     }
 }
 
 impl Baseline {
-    /// Reads the state of the cluster and makes it the baseline.
+    /// Records the cluster's current state, so that a later clean-up can tell which objects are new.
     ///
     /// # Errors
     /// If the cluster cannot be read.
@@ -72,13 +72,12 @@ impl Snapshot {
     }
 }
 
-/// Removes what is in `scope` and was not there at `baseline`. Namespaces are deleted all at once. The
-/// deletion of namespaces and CustomResourceDefinitions is awaited, for at most `timeout` altogether. Those
-/// that are still there after that (usually because of a finalizer) are reported as failed, with what holds
-/// them. Finalizers are removed only if no controller handles them.
+/// Removes the leftovers in `scope` that are new since `baseline`. Namespaces are deleted concurrently. Waits at most
+/// `timeout` in total for namespaces and CustomResourceDefinitions to disappear. Any that remain (usually because of a
+/// finalizer) are reported as failed, with the cause. Finalizers are removed only if no controller handles them.
 ///
 /// # Errors
-/// Only if the cluster's state cannot be read. What cannot be removed is in the report.
+/// Only if the cluster's state cannot be read. Failed removals are listed in the report.
 pub async fn clean_up(
     cluster: &Cluster,
     baseline: &Baseline,
@@ -88,8 +87,9 @@ pub async fn clean_up(
     clean_up_checked(cluster, baseline, scope, timeout, async { true }).await
 }
 
-/// Like [`clean_up`], for a cluster in which specs can begin at any time. [`Scope::alone`] counts only if `still_alone`,
-/// which is awaited after everything was listed: the lists may have the objects of a spec that began meanwhile.
+/// Like [`clean_up`], for a cluster in which specs can start at any time. `still_alone` is awaited after the objects
+/// are listed, and must confirm that no suite process is running. Otherwise [`Scope::alone`] is ignored, because the
+/// lists may include objects of a spec that started meanwhile.
 ///
 /// # Errors
 /// See [`clean_up`].
@@ -127,8 +127,7 @@ pub async fn clean_up_checked(
     Ok(report)
 }
 
-/// Carries out the steps of a plan, the namespaces last and all at once, and waits at most `timeout` for what has
-/// to disappear.
+/// Executes a plan's steps, deleting namespaces last and concurrently. Waits at most `timeout` for deletions to finish.
 pub(crate) async fn execute_steps(
     cluster: &Cluster,
     steps: Vec<Step>,
@@ -158,14 +157,13 @@ pub(crate) async fn execute_steps(
         if let Action::Delete { kind: Kind::Namespace, name, uid } = &step.action
             && let Err(error) = super::finalizers::unblock_namespace(cluster, name, uid).await
         {
-            // If it matters, the namespace stays, and the report says what holds it.
+            // If a finalizer then blocks the namespace, the report names it.
             tracing::debug!(%error, namespace = step.action.name(), "cannot look for finalizers");
         }
     }
     wait_for_deletion(cluster, terminating, timeout, report).await;
 }
 
-/// Whether the deletion may take a while.
 fn may_delete_slowly(action: &Action) -> bool {
     matches!(action.kind(), Kind::CustomResource | Kind::Other)
 }
@@ -226,7 +224,7 @@ async fn wait_for_deletion(
     }
 }
 
-/// Which of the deleted objects still exist, by UID, and what holds them.
+/// Maps the UIDs of objects that still exist to the reasons that block their deletion.
 async fn remaining_objects(
     cluster: &Cluster,
     terminating: &[Step],
@@ -255,7 +253,7 @@ async fn remaining_objects(
     Ok(remaining)
 }
 
-/// What keeps a namespace from being deleted, in the words of the namespace controller.
+/// The reasons that block a namespace's deletion, from its conditions.
 fn deletion_blockers(namespace: &Namespace) -> Vec<String> {
     let conditions = namespace.status.iter().flat_map(|status| status.conditions.iter().flatten());
     let mut blockers: Vec<String> = conditions

@@ -1,10 +1,9 @@
-//! Finalizers that no controller handles. Some specs add their own, such as `example.com/test-finalizer`, and
-//! remove them at the end. After a kill they would keep their namespaces forever. All other finalizers are left to
-//! their controllers.
+//! Removes finalizers that no controller handles. Some specs add their own, such as `example.com/test-finalizer`, and
+//! remove them when they finish. If the spec is killed, they block its namespace's deletion forever. All other
+//! finalizers are left to their controllers.
 //!
-//! The job controller may never release a pod by itself: for some jobs it first wants to create the next pod, which a
-//! namespace that is being deleted refuses, and the namespace deletes its jobs only after its pods. So the jobs are
-//! deleted here.
+//! Jobs can also deadlock the deletion. For some Jobs, the controller releases a pod only after creating the next one.
+//! A terminating namespace rejects new pods, and deletes Jobs only after pods. So this module deletes the Jobs first.
 
 use k8s_openapi::api::batch::v1::Job;
 use k8s_openapi::api::core::v1::{Namespace, Pod};
@@ -19,17 +18,17 @@ use crate::client::{Cluster, ClusterError, RetryBudget};
 /// The finalizer of the job controller.
 const JOB_TRACKING: &str = "batch.kubernetes.io/job-tracking";
 
-/// The finalizers to keep; `None` if none has to be removed.
+/// Returns `None` if no finalizer has to be removed.
 fn finalizers_to_keep(finalizers: &[String]) -> Option<Vec<&String>> {
     let kept: Vec<&String> = finalizers.iter().filter(|name| !is_spec_finalizer(name)).collect();
     (kept.len() < finalizers.len()).then_some(kept)
 }
 
-/// Removes the finalizers of specs from a namespace and its pods, and deletes its jobs if they hold pods. Does nothing if the
-/// namespace has another UID: somebody has made a new one with that name.
+/// Removes the finalizers of specs from a namespace and its pods, and deletes its Jobs if they block pods. Does nothing
+/// if the UID differs, which means that the namespace was recreated.
 ///
 /// # Errors
-/// If the server cannot be reached or refuses. The namespace may stay then.
+/// If a request fails. The namespace may then remain terminating.
 pub(super) async fn unblock_namespace(
     cluster: &Cluster,
     name: &str,
@@ -69,7 +68,7 @@ pub(super) async fn unblock_namespace(
     deleted
 }
 
-/// Deletes all jobs of a namespace, also if one of them fails or has just gone.
+/// Deletes all Jobs in a namespace. Continues after an error, and returns the first one.
 async fn delete_jobs(cluster: &Cluster, namespace: &str) -> Result<(), ClusterError> {
     let connection = &cluster.connection;
     let jobs: Api<Job> = Api::namespaced(connection.client(RetryBudget::Full), namespace);

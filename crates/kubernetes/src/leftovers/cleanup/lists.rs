@@ -1,4 +1,4 @@
-//! Lists the cluster-wide objects that specs leave behind or change, so that a clean-up can judge them.
+//! Lists the cluster-scoped objects that specs may leave behind or change, as input for a clean-up.
 
 use std::collections::BTreeMap;
 use std::convert::identity;
@@ -51,14 +51,14 @@ impl ClusterScopedObjects {
         })
     }
 
-    /// When each object was made, by UID.
+    /// The creation time of each object, by UID.
     pub(crate) fn creation_times(&self) -> BTreeMap<String, Timestamp> {
         self.metadata()
             .filter_map(|meta| Some((meta.uid.clone()?, meta.creation_timestamp.as_ref()?.0)))
             .collect()
     }
 
-    /// For each object to which not only suites and controllers have written, by UID: who else has.
+    /// Maps an object's UID to a field manager that is neither a suite nor a controller, if it has one.
     pub(crate) fn third_party_writers(&self) -> BTreeMap<String, String> {
         self.metadata()
             .filter_map(|meta| Some((meta.uid.clone()?, third_party_writer(meta)?)))

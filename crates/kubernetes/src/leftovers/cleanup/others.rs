@@ -1,9 +1,9 @@
-//! What a suite creates outside of its own namespaces, of whatever kind: priority classes, ingress classes, a
-//! pod in `kube-system`, the fake node of a spec. Each release adds kinds, so the server is asked which ones
-//! it has.
+//! Finds objects of any kind that a suite creates outside of its namespaces, such as PriorityClasses, IngressClasses,
+//! pods in `kube-system`, and fake nodes. Each release adds kinds, so they come from API discovery.
 //!
-//! Some of these objects have fixed names, and the next attempt of their spec would fail on them. Only what a
-//! dead process has created since the run began is removed. Clean-up ignores everything else.
+//! Some of these objects have fixed names, and would make a retry of their spec fail. Only objects that a dead suite
+//! process created during the run are removed. A process is identified by its *mark*, a unique id in its field manager
+//! name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,7 +24,7 @@ use crate::leftovers::mark::SuiteMark;
 /// Namespaces that exist before any suite, and in which some specs create objects.
 const SHARED_NAMESPACES: [&str; 2] = ["default", "kube-system"];
 
-/// Kinds with rules of their own, and kinds of which thousands come and go by themselves.
+/// Resources that are handled separately, or that have thousands of short-lived objects.
 const EXCLUDED_RESOURCES: [&str; 8] = [
     "apiservices",
     "customresourcedefinitions",
@@ -36,7 +36,6 @@ const EXCLUDED_RESOURCES: [&str; 8] = [
     "validatingwebhookconfigurations",
 ];
 
-/// How many lists are requested at the same time.
 const MAX_CONCURRENT_LISTS: usize = 8;
 
 /// An object outside of the suite's namespaces.
@@ -53,11 +52,11 @@ pub(crate) struct OtherObject {
     pub(crate) other_writer: Option<String>,
 }
 
-/// Finds everything that can be deleted and that Kubernetes itself serves. Custom resources are deleted with
-/// their definitions. The second list has an error for each kind that could not be listed.
+/// Lists the deletable objects of all built-in API groups. Custom resources are skipped, because they are deleted with
+/// their definitions. Also returns an error for each kind that could not be listed.
 ///
 /// # Errors
-/// If the server does not say which kinds it has.
+/// If API discovery fails.
 pub(crate) async fn list_deletable_objects(
     cluster: &Cluster,
 ) -> Result<(Vec<OtherObject>, Vec<ClusterError>), ClusterError> {
@@ -127,8 +126,7 @@ impl OtherObject {
     }
 }
 
-/// Plans the removal of what dead processes have created since the run began. `baseline` is the state at that
-/// time.
+/// Plans the removal of objects that dead processes created during the run. `baseline` is the state at the run's start.
 pub(super) fn plan_removals(
     objects: Vec<OtherObject>,
     baseline: &Snapshot,
@@ -154,7 +152,8 @@ pub(super) fn plan_removals(
         if scope.shared.contains(creator) {
             return latest_namespace_time(creator).is_some_and(is_created_since);
         }
-        // The baseline may have been read after the process died. See `cleanup::plan`.
+        // An object that a suite process certainly created counts even if it predates the baseline, which may have been
+        // read after the process died.
         other.object.made_by_marked || is_created_since(start)
     };
     let mut steps: Vec<Step> =
@@ -233,7 +232,7 @@ mod tests {
             (other_object("StorageClass", old, &[dead, "addon-manager"]), false),
             (other_object("Node", new, &[dead, "kube-controller-manager"]), true),
             (other_object("Node", new, &[dead, "kubelet"]), false),
-            // The same, but it is as new as the run.
+            // Also patched by a spec, but created during the run.
             (other_object("StorageClass", new, &[dead, "helm"]), false),
         ] {
             let description = format!("{object:?}");
@@ -245,7 +244,7 @@ mod tests {
         }
     }
 
-    /// The worker that would have cleaned up was replaced, and the new one has read the state after that.
+    /// A replacement worker takes its baseline after the suite process has died.
     #[test]
     fn objects_certainly_created_by_dead_processes_are_removed_despite_a_later_baseline() {
         let made = "2026-01-02T00:00:01Z";

@@ -1,4 +1,6 @@
-//! Reads `metadata.managedFields`: which client created an object, a label, or a taint.
+//! Reads `metadata.managedFields` to find which client created an object, a label, or a taint.
+//!
+//! A *marked* suite process is one that Multibeam started: its field manager name contains a unique [`SuiteMark`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,8 +10,8 @@ use serde_json::Value;
 
 use crate::leftovers::mark::SuiteMark;
 
-/// The names under which Kubernetes' controllers write: usually, and in k3s, MicroK8s, MicroShift, and OpenShift. The
-/// last is that of AKS, which edits every webhook configuration.
+/// The field managers of controllers in upstream Kubernetes, k3s, MicroK8s, MicroShift, OpenShift, and AKS, in that
+/// order. The AKS one edits every webhook configuration.
 const CONTROLLERS: [&str; 6] = [
     "kube-controller-manager",
     "k3s",
@@ -24,8 +26,8 @@ pub(super) fn marks(managed: &[ManagedFieldsEntry]) -> BTreeSet<SuiteMark> {
     managed.iter().filter_map(|entry| SuiteMark::of_manager(entry.manager.as_deref()?)).collect()
 }
 
-/// The client that wrote first, but no suite that may only have changed the object. Statuses do not count, because
-/// other clients write them.
+/// The field manager that wrote first, unless that is a suite that may only have modified the object. Status writes are
+/// ignored, because they come from other clients.
 pub(super) fn creator(metadata: &ObjectMeta) -> Option<String> {
     if let Some(entry) = namespace_creator(metadata) {
         return entry.manager.clone();
@@ -45,7 +47,7 @@ pub(super) fn creator(metadata: &ObjectMeta) -> Option<String> {
     }
 }
 
-/// The client that has created a namespace. The API server gives it the label with the name, which nobody can change.
+/// A namespace's creator is the owner of its immutable name label, which the API server adds on creation.
 fn namespace_creator(metadata: &ObjectMeta) -> Option<&ManagedFieldsEntry> {
     let label = ["f:metadata", "f:labels", "f:kubernetes.io/metadata.name"];
     // A client that applies the label only shares it.
@@ -66,24 +68,25 @@ pub(super) fn third_party_writer(metadata: &ObjectMeta) -> Option<String> {
     others.filter_map(|entry| entry.manager.clone()).find(|manager| !is_e2e_suite_manager(manager))
 }
 
-/// Whether a suite has surely made an object. The time of a client is that of its last write, so the client that
-/// wrote first may only have changed it.
+/// Whether a suite certainly created the object. An entry's time is that of the client's last write, so the earliest
+/// entry need not be the creator's.
 fn is_created_by_suite(metadata: &ObjectMeta) -> bool {
     let (suites, others): (Vec<_>, Vec<_>) = writers(metadata)
         .partition(|entry| entry.manager.as_deref().is_some_and(is_e2e_suite_manager));
     let created_at = metadata.creation_timestamp.as_ref();
     let at_creation =
         |entry: &&ManagedFieldsEntry| entry.time.as_ref().is_some_and(|at| Some(at) <= created_at);
-    // The other controllers have the name of their API server, which creates objects too.
+    // Only kube-controller-manager can be ruled out as the creator. The other controllers share their field manager
+    // name with their API server, which also creates objects.
     let creates_nothing =
         |entry: &ManagedFieldsEntry| entry.manager.as_deref() == Some(CONTROLLERS[0]);
     suites.iter().any(at_creation)
         || (!suites.is_empty() && others.into_iter().all(creates_nothing))
 }
 
-/// Whether the write that created an object is that of a marked suite process. This is proof even for objects from
-/// before the run. A later write of the same process hides it. So does another client that wrote in the same second:
-/// times are not more exact, so either may have been first.
+/// Whether a marked suite process certainly created the object. This holds even for objects older than the run. False
+/// if the process wrote again later, or if another client wrote in the same second, because times have one-second
+/// resolution.
 pub(super) fn is_created_by_marked_process(metadata: &ObjectMeta) -> bool {
     let is_marked = |entry: &&ManagedFieldsEntry| {
         entry.manager.as_deref().is_some_and(|manager| SuiteMark::of_manager(manager).is_some())
@@ -102,7 +105,7 @@ fn is_controller(entry: &ManagedFieldsEntry) -> bool {
     entry.manager.as_deref().is_some_and(|manager| CONTROLLERS.contains(&manager))
 }
 
-/// When a client last wrote that owns the field at `path`. The field has not changed since.
+/// The latest write by any owner of the field at `path`. The field has not changed since.
 pub(crate) fn field_last_written_at(
     managed: &[ManagedFieldsEntry],
     path: &[&str],

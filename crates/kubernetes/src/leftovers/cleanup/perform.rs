@@ -1,4 +1,4 @@
-//! Makes the requests for one action of a clean-up.
+//! Executes one clean-up [`Action`] against the API server.
 
 use std::fmt::Debug;
 
@@ -20,7 +20,6 @@ use crate::client::{Cluster, ClusterError, RetryBudget};
 /// How often a patch of a node is retried after a conflict.
 const MAX_CONFLICTS: u32 = 5;
 
-/// This program's name as a field manager.
 const FIELD_MANAGER: &str = "multibeam";
 
 pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result<(), ClusterError> {
@@ -64,7 +63,7 @@ pub(super) async fn perform_action(cluster: &Cluster, action: &Action) -> Result
     };
     let is_deletion = matches!(action, Action::Delete { .. } | Action::DeleteOther { .. });
     match result {
-        // Already gone, or replaced by another one with the same name.
+        // The object was already deleted, or recreated with the same name.
         Err(error) if error.is_not_found() || (is_deletion && error.is_conflict()) => Ok(()),
         other => other,
     }
@@ -101,7 +100,7 @@ async fn remove_taint(cluster: &Cluster, node: &str, taint: &Taint) -> Result<()
         if remaining_taints.len() == taints.len() {
             return Ok(());
         }
-        // With the version, the server refuses the list if somebody has changed it in the meantime.
+        // `resourceVersion` makes the patch fail if the node has changed in the meantime.
         let patch =
             json!({"metadata": {"resourceVersion": version}, "spec": {"taints": remaining_taints}});
         tries += 1;

@@ -1,4 +1,7 @@
-//! Decides what to remove after a suite process was killed, by comparing the cluster with its baseline. No clock, no I/O.
+//! Decides what to remove after a suite process was killed, by comparing the cluster with its baseline: its state at
+//! the start of the run. No clock, no I/O.
+//!
+//! Each suite process has a unique *mark* in its field manager name, which shows who wrote an object or field.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,25 +11,24 @@ use super::state::{Baseline, NodeState, Object, Snapshot};
 use super::upstream::{has_e2e_key_prefix, is_key_added_by_spec, is_uuid};
 use crate::leftovers::mark::SuiteMark;
 
-/// Whose leftovers to remove.
+/// The suite processes whose leftovers a clean-up removes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
     /// Marks of the processes that are known to be dead.
     pub dead: BTreeSet<SuiteMark>,
     /// `e2e-run` ids that are known to belong to dead processes, for example from a report.
     pub dead_e2e_runs: BTreeSet<String>,
-    /// The dead processes whose suite has other processes running in this cluster. What they created before their last
-    /// namespace may be for the whole suite.
+    /// The dead processes whose suite still has other processes running in this cluster. An object that predates a dead
+    /// process's last namespace may be suite-wide set-up, which the running processes still need.
     pub shared: BTreeSet<SuiteMark>,
-    /// Whether no suite process of any worker is running in this cluster, so that everything that a suite
-    /// left behind can go.
+    /// Whether no suite process of any worker is running in this cluster, so that all suite leftovers can be removed.
     pub alone: bool,
 }
 
-/// Something new that is left alone, for the report.
+/// A new object or node change that is reported but not removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeptObject {
-    /// What kind of thing.
+    /// The kind of object or node property.
     pub kind: Kind,
     /// The name of the object, or the node and the key.
     pub name: String,
@@ -34,20 +36,20 @@ pub struct KeptObject {
     pub why: String,
 }
 
-/// What to do, in order, and what is left alone.
+/// The steps of a clean-up, and the objects that it keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The steps, in order: webhooks and APIServices of dead backends come first, because they can block the
     /// deletion of namespaces.
     pub steps: Vec<Step>,
-    /// New, but perhaps not the suite's.
+    /// New objects that may not belong to the suite.
     pub kept: Vec<KeptObject>,
 }
 
 /// Plans how to get from the state `now` back to `baseline`, within `scope`.
 ///
-/// A baseline can include leftovers: a worker that replaces a lost one reads it when the run has long begun.
-/// Marks contain the id of the run, so what a dead process has surely made goes all the same.
+/// A baseline can include leftovers, because a replacement worker takes it in the middle of the run. Marks contain the
+/// run's id, so objects that a dead process certainly created are removed regardless.
 pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
     let before = baseline.state();
     let mut plan = Plan::default();
@@ -70,16 +72,16 @@ pub fn plan(baseline: &Baseline, now: &Snapshot, scope: &Scope) -> Plan {
     plan
 }
 
-/// What to do with something new.
+/// The decision about a new object or node change.
 enum CleanupDecision {
     Remove(LeftoverEvidence),
     /// The object may belong to a running process.
     Leave,
-    /// Nobody knows who created it.
+    /// The creator is unknown.
     Unknown,
 }
 
-/// Decides by the marks on an object or field. `has_spec_name`: whether only specs use its name.
+/// Decides by the marks on an object or field. `has_spec_name` means that only specs use its name.
 fn decide_by_marks<'a>(
     marks: impl IntoIterator<Item = &'a SuiteMark>,
     has_spec_name: bool,
@@ -135,7 +137,8 @@ impl Plan {
     }
 
     fn plan_namespaces(&mut self, before: &Snapshot, now: &Snapshot, scope: &Scope) {
-        // Each process has one id, so a marked namespace identifies all others with the same id.
+        // Each process has one `e2e-run` id. So one marked namespace reveals the creator of all namespaces with that
+        // id.
         let mut dead_ids: BTreeSet<&str> = scope.dead_e2e_runs.iter().map(String::as_str).collect();
         let mut running_ids: BTreeSet<&str> = BTreeSet::new();
         for namespace in now.namespaces.values() {
@@ -151,7 +154,7 @@ impl Plan {
             let object = &namespace.object;
             let id = namespace.e2e_run.as_str();
             let old = before.namespaces.get(name);
-            // An id alone is no proof for what was there before: people copy labels.
+            // For a namespace in the baseline, the id alone proves nothing, because people copy labels.
             if old.is_some_and(|old| old.object.uid == object.uid) && !object.is_left_by(scope) {
                 continue;
             }
@@ -177,7 +180,8 @@ impl Plan {
         for (key, value) in &now.labels {
             let owner = now.label_owners.get(key).map(String::as_str);
             let is_old = before.labels.get(key) == Some(value);
-            // A process may also have put back the value from before the run. Then its owner is new.
+            // If only the owner differs from the baseline, a process has restored the original value, which must be
+            // kept.
             let is_leftover = is_dead_process(owner, scope)
                 && before.label_owners.get(key) == now.label_owners.get(key);
             if is_old && !is_leftover {
@@ -198,9 +202,8 @@ impl Plan {
         }
         let taints_owner = now.taints_owner.as_deref();
         for taint in now.taints.iter().filter(|taint| !is_controller_taint(&taint.key)) {
-            // All taints of a node are one field, so its owner is only the last one that wrote the list.
-            // That is proof enough only for a suite's own keys. Those taints must go, because a tainted node
-            // keeps every suite from starting.
+            // All taints of a node are one field, so the owner is merely the last writer of the list. Therefore only
+            // taints with the keys of specs are removed. Left in place, they would keep every suite from starting.
             let has_spec_name = is_key_added_by_spec(&taint.key, taints_owner);
             let is_old = before.taints.contains(taint);
             if is_old && !(has_spec_name && is_dead_process(taints_owner, scope)) {
@@ -249,7 +252,7 @@ impl Object {
         self.creator.as_deref().and_then(SuiteMark::of_manager)
     }
 
-    /// Whether a dead process has surely made the object, and no running one has written to it.
+    /// Whether a dead process certainly created the object, and no running process has written to it.
     fn is_left_by(&self, scope: &Scope) -> bool {
         self.made_by_marked && self.marks.iter().all(|mark| scope.dead.contains(mark))
     }
@@ -269,7 +272,7 @@ fn may_be_spec_client(manager: &str) -> bool {
     is_test_binary(manager) || manager.starts_with("kubectl")
 }
 
-/// Taints that controllers add and remove. The one for cordoned nodes goes with the cordon.
+/// Whether controllers add and remove this taint. The cordon taint disappears when the node is uncordoned.
 pub(crate) fn is_controller_taint(key: &str) -> bool {
     key.starts_with("node.kubernetes.io/") || key.starts_with("node.cloudprovider.kubernetes.io/")
 }

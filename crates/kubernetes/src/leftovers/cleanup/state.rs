@@ -1,4 +1,4 @@
-//! The part of a cluster's state that clean-up looks at.
+//! Snapshots of the cluster state that a clean-up compares: namespaces, webhooks, APIServices, CRDs, and nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,9 +46,9 @@ pub struct Object {
     pub uid: String,
     /// The field manager that created it.
     pub creator: Option<String>,
-    /// The marked suite processes that wrote to it.
+    /// The suite processes that wrote to the object, each identified by the unique mark in its field manager name.
     pub marks: BTreeSet<SuiteMark>,
-    /// Whether a marked suite process has surely made it. Baselines do not say.
+    /// Whether a marked suite process certainly created it. Not stored in baselines.
     #[serde(skip)]
     pub made_by_marked: bool,
 }
@@ -106,10 +106,11 @@ impl Taint {
     }
 }
 
-/// A cluster's state when a run began. What existed then is never touched.
+/// A cluster's state at the start of a run. Objects in the baseline are kept, unless a dead suite process certainly
+/// created them.
 ///
-/// Take it once for each run and cluster, before the first suite process starts, and keep it for a resume: to
-/// a later baseline, leftovers would look as if they belonged there.
+/// Take it once for each run and cluster, before the first suite process starts, and keep it for a resume. A later
+/// baseline would include leftovers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(try_from = "Stored", into = "Stored")]
 pub struct Baseline(pub(super) Snapshot);
@@ -120,13 +121,13 @@ impl Baseline {
         Self(state)
     }
 
-    /// The state when the run began.
+    /// The state at the start of the run.
     pub fn state(&self) -> &Snapshot {
         &self.0
     }
 }
 
-/// The stored form of a [`Baseline`]. Its version increases when an older program could misread it.
+/// The stored form of a [`Baseline`]. Its version increases when an older release could misread it.
 #[derive(Serialize, Deserialize)]
 struct Stored {
     version: u32,
@@ -135,7 +136,7 @@ struct Stored {
 
 const FORMAT_VERSION: u32 = 1;
 
-/// A stored baseline of a format that this program does not know.
+/// A stored baseline has an unsupported format version.
 #[derive(Debug, thiserror::Error)]
 #[error(
     "the baseline has format version {0}, expected {FORMAT_VERSION} (hint: it was written by another version of multibeam)"
@@ -184,7 +185,7 @@ impl Snapshot {
 
 fn suite_namespace(namespace: Namespace) -> Option<(String, SuiteNamespace)> {
     let e2e_run = namespace.metadata.labels.as_ref()?.get(E2E_RUN_LABEL)?.clone();
-    // Those of probes only look like them.
+    // Probe namespaces have the label too, but do not belong to a suite.
     if namespace.metadata.name.as_deref().is_some_and(ScratchPurpose::is_scratch_name) {
         return None;
     }

@@ -1,5 +1,5 @@
-//! The names that Kubernetes' e2e framework and its specs give to what they leave outside of their namespaces.
-//! A name that is only similar may be somebody's own.
+//! Recognises the namespaces, node labels, taints, and finalizers of Kubernetes' e2e specs by their names. A name that
+//! is only similar may belong to a user.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 
@@ -7,21 +7,20 @@ use super::owner::is_test_binary;
 use super::state::{E2E_RUN_LABEL, name_and_origin};
 use crate::leftovers::mark::SuiteMark;
 
-/// The label of a spec's first namespace. Its value is the beginning of the namespace's name.
+/// The label of a spec's first namespace. Its value is the prefix of the namespace's name.
 const E2E_FRAMEWORK_LABEL: &str = "e2e-framework";
 
-/// How the keys of most labels and taints begin that specs give to nodes.
+/// The key prefix of most labels and taints that specs add to nodes.
 const KEY_PREFIX: &str = "kubernetes.io/e2e-";
 
-/// What follows [`KEY_PREFIX`] in the keys that have no random part.
+/// The suffixes after [`KEY_PREFIX`] of the keys that have no random part.
 const FIXED_KEYS: [&str; 5] =
     ["evict-taint-key", "node-topologyKey", "pts-filter", "pts-preemption", "pts-score"];
 
-/// What follows [`KEY_PREFIX`] in the keys that end with a UUID.
+/// The text between [`KEY_PREFIX`] and the UUID, in keys that end with one.
 const UUID_KEY_INFIXES: [&str; 5] =
     ["", "label-key-", "taint-key-", "taint-key-001-", "taint-key-002-"];
 
-/// The lengths of the parts of a UUID.
 const UUID_GROUP_LENGTHS: [usize; 5] = [8, 4, 4, 4, 12];
 
 /// Finalizers that specs add and remove themselves, besides those of the domain `e2e.example.com`.
@@ -38,7 +37,7 @@ fn is_hex(text: &str, lengths: &[usize]) -> bool {
         && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f' | b'-'))
 }
 
-/// Whether a namespace was surely made for a spec. Anybody can use the label `e2e-run`, or copy it.
+/// Whether a namespace was certainly created for a spec. The `e2e-run` label alone is not enough, as anyone can set it.
 pub(crate) fn is_spec_namespace(metadata: &ObjectMeta) -> bool {
     let label = |key: &str| metadata.labels.as_ref()?.get(key).map(String::as_str);
     let Some(id) = label(E2E_RUN_LABEL) else { return false };
@@ -56,8 +55,8 @@ pub(crate) fn has_e2e_key_prefix(key: &str) -> bool {
     key.starts_with(KEY_PREFIX)
 }
 
-/// Whether a spec has surely given this key to a node. Some do that with kubectl, so `owner`, the client that wrote
-/// it last, counts only for keys that are not known here.
+/// Whether a spec certainly added this label or taint key to a node. Some specs use kubectl, so the field manager
+/// `owner` is considered only for keys that are not listed here.
 pub(crate) fn is_key_added_by_spec(key: &str, owner: Option<&str>) -> bool {
     let Some(suffix) = key.strip_prefix(KEY_PREFIX) else { return false };
     let shortened = suffix.strip_prefix("scheduling-priorities-");

@@ -1,9 +1,9 @@
-//! How many nodes and pods are healthy, as Sonobuoy's `meta/clusterhealth.json` says it.
+//! Counts healthy nodes and pods, in the format of Sonobuoy's `meta/clusterhealth.json`.
 
 use serde::Serialize;
 use serde_json::{Value, json};
 
-/// How many healthy objects are named, and how many others.
+/// The limit on listed objects, applied separately to healthy and unhealthy ones.
 const MAX_DETAILS: usize = 500;
 
 /// The health of all nodes, or of all pods. The keys say "nodes" for both.

@@ -18,7 +18,7 @@ use crate::pods::namespace::{ScratchNamespace, ScratchPurpose};
 /// The name of the container.
 const CONTAINER: &str = "journal";
 
-/// How long a pod may take, with the pull of its image.
+/// The time limit for a pod, including the image pull.
 const POD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How often a pod's status is read.
@@ -37,7 +37,7 @@ pub(super) enum JournalError {
     Timeout,
 }
 
-/// The pods of one snapshot. Their namespace is made for the first one.
+/// Runs the journal pods of one snapshot. Their namespace is created on first use.
 pub(super) struct JournalPods<'a> {
     cluster: &'a Cluster,
     image: &'a str,
@@ -87,7 +87,7 @@ impl<'a> JournalPods<'a> {
             sleep(POLL_INTERVAL).await;
         };
         let log = pod_log(self.cluster, namespace, node, CONTAINER, options).await?;
-        // The kubelet has put the time of printing before each line.
+        // Strip the timestamp that the kubelet adds to each line.
         let mut lines = log
             .split_inclusive('\n')
             .map(|line| line.split_once(' ').map_or(line, |(_, rest)| rest));
@@ -123,7 +123,7 @@ impl<'a> JournalPods<'a> {
     }
 }
 
-/// Whether a pod has succeeded, once that is known.
+/// Whether the pod succeeded; `None` while it is still pending or running.
 fn pod_result(pod: &Pod) -> Option<Result<bool, JournalError>> {
     let status = pod.status.as_ref()?;
     let state =

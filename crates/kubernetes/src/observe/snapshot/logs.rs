@@ -1,4 +1,4 @@
-//! Saves what kubelets have into a snapshot: the logs of containers, and the settings, health, and journals of nodes.
+//! Saves kubelet data into a snapshot: container logs, and the settings, health, and journals of nodes.
 
 use std::io;
 
@@ -14,7 +14,6 @@ use crate::observe::inspect::{LogOptions, mask_object, node_log, pod_log, read_r
 /// The file with the journal of a node, in `hosts/NODE`.
 pub const JOURNAL: &str = "journal.txt";
 
-/// How many logs are read at the same time.
 const MAX_CONCURRENT_READS: usize = 4;
 
 /// How much is kept of the end of a container's log.
@@ -24,15 +23,15 @@ const CONTAINER_LOG: LogOptions =
 /// How much is kept of the end of a node's journal.
 const JOURNAL_LOG: LogOptions = LogOptions { lines: 100_000, bytes: 16 << 20, ..CONTAINER_LOG };
 
-/// The most that is read of a kubelet's settings.
+/// The size limit for a kubelet's `/configz`.
 const SETTINGS_BYTES: usize = 1 << 20;
 
-/// What a kubelet says in place of the journal of a service that the node does not have.
+/// The kubelet's response for a service that does not exist on the node.
 const NO_SERVICE: &str = "options present and query resolved to log files";
 
 pub(super) struct Node {
     name: String,
-    /// The service of its container runtime.
+    /// The systemd service of the node's container runtime.
     runtime: String,
 }
 
@@ -102,7 +101,8 @@ pub(super) async fn save_pod_logs(
     stream::iter(tasks).buffer_unordered(MAX_CONCURRENT_READS).try_collect().await
 }
 
-/// Saves the settings and journals of nodes. Returns the nodes whose journals only a pod could read.
+/// Saves the settings and journals of nodes. Returns the nodes whose journals are missing because the kubelet does not
+/// serve them and `pods` is `None`.
 pub(super) async fn save_nodes(
     cluster: &Cluster,
     writer: &SnapshotWriter,
@@ -144,7 +144,7 @@ async fn save_node(
 }
 
 fn save_journal(writer: &SnapshotWriter, path: &str, journal: &str) -> io::Result<()> {
-    // The journal has lost some bytes since it was cut: secrets, and the kubelet's times.
+    // A truncated journal can be below the limit, because secrets and kubelet timestamps were removed afterwards.
     if journal.len() > JOURNAL_LOG.bytes / 3 * 2
         || journal.lines().count() >= JOURNAL_LOG.lines as usize
     {

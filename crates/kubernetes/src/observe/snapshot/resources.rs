@@ -22,10 +22,10 @@ const MAX_OBJECTS: usize = 1_000_000;
 /// How many logs of containers are saved.
 const MAX_LOGS: usize = 5_000;
 
-/// How long a server may take to show that it is still there.
+/// The timeout for checking that the API server is still reachable.
 const READINESS_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What was seen among the objects.
+/// Data about nodes and pods, collected while the objects are saved.
 #[derive(Default)]
 pub(super) struct ResourceSummary {
     pub(super) nodes: Vec<Node>,
@@ -113,7 +113,8 @@ fn group_list(groups: &[&ApiGroup]) -> Value {
     json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": Vec::from_iter(groups)})
 }
 
-/// Whether a kind is never saved: secrets and tokens of any group, and events under their second name.
+/// Whether a kind is never saved: secrets and tokens of any group, and `events.k8s.io`, which duplicates the core
+/// events.
 fn is_excluded(kind: &ApiResource) -> bool {
     ["secrets", "tokens"].iter().any(|suffix| kind.plural.ends_with(suffix))
         || kind.group == "events.k8s.io"
@@ -133,7 +134,7 @@ async fn save_kind(
         let Some(fields) = object.as_object_mut().filter(|_| write_result.is_ok()) else { return };
         fields.insert("apiVersion".to_owned(), kind.api_version.clone().into());
         fields.insert("kind".to_owned(), kind.kind.clone().into());
-        // Requests need the real names, which may look like tokens.
+        // Collect the names before masking, which may mistake them for tokens. Later requests need the real names.
         let is_core = |plural| kind.group.is_empty() && kind.plural == plural;
         if is_core("nodes") {
             summary.nodes.push(Node::from_object(&object));

@@ -14,22 +14,21 @@ use serde_json::Value;
 
 use crate::observe::inspect::mask_text;
 
-/// How the file with a list ends.
+/// The suffix that closes a JSON list file.
 const LIST_END: &str = "\n]}\n";
 
-/// The longest name of a file, in bytes.
 const MAX_FILE_NAME_BYTES: usize = 255;
 
-/// Something that a snapshot lacks.
+/// An item that is missing from a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Gap {
-    /// What is missing.
+    /// The missing item.
     pub what: String,
     /// Why it could not be read.
     pub why: String,
 }
 
-/// The directory of a snapshot, and what is missing in it.
+/// Writes into a snapshot's directory, and collects its gaps.
 pub(super) struct SnapshotWriter {
     directory: PathBuf,
     redactor: Redactor,
@@ -63,7 +62,7 @@ impl SnapshotWriter {
         self.prepare_path(path)?.map_or(Ok(()), |full_path| fs::write(full_path, json))
     }
 
-    /// Adds an object to a list. The file is valid JSON after each call, so nothing has to be remembered of it.
+    /// Appends an object to a JSON list file. The file is valid after each call, so no state is kept.
     pub(super) fn append(&self, path: &str, object: Value) -> io::Result<()> {
         let Some(full_path) = self.prepare_path(path)? else { return Ok(()) };
         let Some(json) = self.redact_json(path, &object.to_string()) else { return Ok(()) };
@@ -86,7 +85,8 @@ impl SnapshotWriter {
         Some(String::from_utf8_lossy(&cleaned.ok()?).into_owned())
     }
 
-    /// Makes the directory of a file. The names in its path are from the server, so they may lead anywhere.
+    /// Validates `path` and creates its parent directory. The path contains names from the server, which could escape
+    /// the snapshot.
     fn prepare_path(&self, path: &str) -> io::Result<Option<PathBuf>> {
         let is_name =
             |part| matches!(part, Component::Normal(name) if name.len() <= MAX_FILE_NAME_BYTES);

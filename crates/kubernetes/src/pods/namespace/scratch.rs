@@ -1,4 +1,4 @@
-//! A namespace for a few short-lived pods. If this program is killed, the pods end by themselves, and
+//! A temporary namespace for a few short-lived pods. If `multibeam` is killed, the pods terminate by themselves, and
 //! [`clean`](crate::clean) finds the namespace.
 
 use std::collections::BTreeMap;
@@ -18,20 +18,20 @@ use crate::leftovers::cleanup::E2E_RUN_LABEL;
 use crate::pods::objects::MANAGED_BY;
 use crate::pods::pull_secret::PullSecret;
 
-/// The name of the Secret with the logins.
 const PULL_SECRET_NAME: &str = "logins";
 
-/// `nobody`, as numbers: clusters may refuse pods without them.
+/// The UID and GID of `nobody`. Clusters may reject pods without numeric ids.
 const NOBODY: i64 = 65_534;
 
-/// What a namespace is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScratchPurpose {
+    /// For testing image pulls.
     Pull,
+    /// For testing the cluster's network and controllers.
     Probe,
-    /// For privileged pods.
+    /// For privileged pods that read node journals.
     Journal,
-    /// For objects as specs make them.
+    /// For checking spec requirements, with objects that imitate those of specs.
     Checkup,
 }
 
@@ -59,7 +59,8 @@ impl ScratchPurpose {
         if self == Self::Pull { RetryBudget::Full } else { RetryBudget::Short }
     }
 
-    /// How the name of the namespace begins. Policies that exempt Multibeam's own pods must not exempt a checkup.
+    /// The namespace's name prefix. A checkup gets a different one, so that policy exemptions for Multibeam's own pods
+    /// do not apply to it.
     fn prefix(self) -> String {
         let like_specs = if self == Self::Checkup { "e2e-" } else { "" };
         format!("{like_specs}multibeam-{}-", self.as_str())
@@ -111,10 +112,10 @@ impl ScratchNamespace {
         format!("/{root}/{version}/namespaces/{}/{plural}", self.name)
     }
 
-    /// Creates the namespace, with the logins.
+    /// Creates the namespace and its image pull Secret.
     pub(crate) async fn create(&self) -> Result<(), ClusterError> {
         let mut namespace = namespace_manifest(&self.name, &self.labels());
-        // Policies know the namespaces of specs by these labels, and should treat ours alike.
+        // Policies recognise test namespaces by these labels, and should treat this one the same way.
         let needs_host = matches!(self.purpose, ScratchPurpose::Journal | ScratchPurpose::Checkup);
         let labels = &mut namespace["metadata"]["labels"];
         (labels["e2e-framework"], labels[E2E_RUN_LABEL]) = (json!("multibeam"), json!("multibeam"));
@@ -136,7 +137,8 @@ impl ScratchNamespace {
         }
     }
 
-    /// Waits until a controller has created the default service account, without which no pod is accepted, or until `deadline`.
+    /// Waits until a controller has created the default service account, without which no pod is accepted, or until
+    /// `deadline`.
     pub(crate) async fn wait_for_service_account(
         &self,
         deadline: Instant,
@@ -166,7 +168,7 @@ impl ScratchNamespace {
     async fn post(&self, plural: &str, path: &str, object: &Value) -> Result<(), ClusterError> {
         let operation = format!("create a {}", plural.trim_end_matches('s'));
         match self.send(&operation, Method::POST, path, object).await {
-            // An earlier try has created it.
+            // An earlier attempt has created it.
             Err(error) if error.is_conflict() => Ok(()),
             result => result,
         }
@@ -193,8 +195,8 @@ impl ScratchNamespace {
         connection.with_context(operation, sent).await.map(drop)
     }
 
-    /// A pod that fits the strictest level of Pod Security, and ends a minute after `lifetime`. Without a node it is
-    /// left to the scheduler.
+    /// Builds a pod that meets the `restricted` Pod Security level, and terminates a minute after `lifetime`. Without
+    /// `node`, the scheduler places it.
     pub(crate) fn pod_manifest(
         &self,
         name: &str,
@@ -205,7 +207,7 @@ impl ScratchNamespace {
         let mut pod =
             json!({"metadata": self.metadata(name), "spec": restricted_pod_spec(container)});
         pod["spec"]["nodeName"] = json!(node);
-        // The others go only to nodes without taints.
+        // Only journal pods run on tainted nodes.
         if self.purpose == ScratchPurpose::Journal {
             pod["spec"]["tolerations"] = json!([{"operator": "Exists"}]);
         }
@@ -213,7 +215,7 @@ impl ScratchNamespace {
         pod
     }
 
-    /// Gives a pod the logins, and lets it end a minute after `lifetime`.
+    /// Adds the pull Secret to a pod, and makes it terminate a minute after `lifetime`.
     pub(crate) fn apply_pod_defaults(&self, pod: &mut Value, lifetime: Duration) {
         let spec = &mut pod["spec"];
         spec["restartPolicy"] = json!("Never");
@@ -223,12 +225,12 @@ impl ScratchNamespace {
         spec["terminationGracePeriodSeconds"] = json!(0);
     }
 
-    /// Deletes the namespace. Whether that has worked shows in [`Self::wait_until_deleted`].
+    /// Deletes the namespace, ignoring errors. [`Self::wait_until_deleted`] shows whether it worked.
     pub(crate) async fn delete(&self) {
         let _ = super::delete(&self.cluster, &self.name, self.purpose.retry_budget()).await;
     }
 
-    /// Deletes all objects of a core kind at once. The controller that does so takes its time, or is broken.
+    /// Deletes all objects of a core kind directly, because the namespace controller may be slow or broken.
     pub(crate) async fn delete_all(&self, plural: &str) {
         let _ = self.delete_at_path(&self.collection_path("v1", plural)).await;
     }
@@ -238,12 +240,12 @@ impl ScratchNamespace {
         self.send("delete a namespace", Method::DELETE, path, &options).await
     }
 
-    /// Whether the namespace is gone within some time.
+    /// Returns false if the namespace still exists after `limit`.
     pub(crate) async fn wait_until_deleted(&self, limit: Duration, poll: Duration) -> bool {
         let path = format!("/api/v1/namespaces/{}", self.name);
         let get = || self.cluster.connection.get(&path, RetryBudget::None);
         let deleted = async {
-            // A user who may not read it could not create it either.
+            // 403 counts as deleted: a user who may not read the namespace could not have created it.
             while !get().await.is_ok_and(|response| matches!(response.status, 403 | 404)) {
                 sleep(poll).await;
             }

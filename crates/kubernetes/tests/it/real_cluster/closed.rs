@@ -1,4 +1,4 @@
-//! A cluster that other people use, and whose kube-system is closed.
+//! Tests on a shared cluster in which access to kube-system is restricted.
 
 use k8s_openapi::api::core::v1::Namespace;
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};

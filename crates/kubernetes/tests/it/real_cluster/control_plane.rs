@@ -1,5 +1,5 @@
-//! A Kubernetes control plane of this test's own, on loopback: etcd, kube-apiserver, and
-//! kube-controller-manager from the folder that `KUBERNETES_BIN` names. There are no nodes.
+//! Starts a private Kubernetes control plane on loopback: etcd, kube-apiserver, and kube-controller-manager from the
+//! directory in `KUBERNETES_BIN`. There are no nodes.
 
 use std::fs::{self, File};
 use std::net::TcpListener;

@@ -12,7 +12,7 @@ use crate::leftovers::cleanup::has_e2e_key_prefix;
 /// How many usable nodes conformance needs.
 pub(super) const MIN_NODES: usize = 2;
 
-/// What a node should have free for the pods of specs.
+/// The minimum free capacity that a node should have for test pods.
 const MIN_FREE_PODS: f64 = 10.0;
 const MIN_FREE_CPUS: f64 = 0.2;
 const MIN_FREE_BYTES: f64 = 268_435_456.0;
@@ -21,7 +21,7 @@ impl ClusterChecker<'_> {
     pub(super) fn check_nodes(&mut self) {
         let Some(nodes) = self.observed.nodes.as_deref() else { return };
         self.check_node_count(nodes);
-        // Nodes that are waited for have a finding of their own.
+        // Nodes that are still starting get a separate finding.
         let starting = self.startup.starting_nodes(self.observed.waited);
         let is_settled =
             |node: &&NodeView| starting.iter().all(|(other, _)| other.name != node.name);
@@ -77,7 +77,7 @@ impl ClusterChecker<'_> {
         }
     }
 
-    /// Advice, with the flags that let the suite go on without it.
+    /// Extends `advice` with the suite flags that work around the problem.
     fn with_flags_workaround(&self, advice: &str) -> String {
         match self.startup.suite_flags().join(" ") {
             flags if flags.is_empty() => advice.to_owned(),

@@ -50,7 +50,7 @@ impl ClusterChecker<'_> {
         let not_ready_nodes = self.startup.not_ready_nodes();
         let system_pods = || pods.iter().filter(|pod| pod.namespace == "kube-system");
         let unready = system_pods().filter(|pod| {
-            // Pods without a node and lost nodes are other findings.
+            // Unscheduled pods and nodes that are not ready have separate findings.
             let on_ready_node =
                 pod.node.as_deref().is_some_and(|node| !not_ready_nodes.contains(node));
             on_ready_node && !pod.ready && !pod.is_terminated()

@@ -9,7 +9,8 @@ use super::super::Severity;
 use super::super::collect::ObservedCluster;
 use super::{ClusterChecker, abbreviated_list, count};
 
-/// How far the clocks may differ. Specs make certificates that are valid from now on, and use them some seconds later.
+/// The tolerated clock difference to the API server. Specs generate certificates that are valid from the current time,
+/// and use them a few seconds later.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_secs(5);
 
 impl ClusterChecker<'_> {
