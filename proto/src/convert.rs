@@ -1,4 +1,4 @@
-//! Common code of the conversions from messages to the model, mostly for errors that name the field.
+//! Helpers for converting protobuf messages to model types, with errors that name the offending field.
 
 mod coordinator;
 mod inventory;
@@ -14,11 +14,11 @@ use std::fmt;
 pub struct WireError {
     /// The field, such as `worker_message.process.news.sealed.attempt`.
     pub path: String,
-    /// What is wrong with the message.
+    /// The problem with the field.
     pub kind: WireErrorKind,
 }
 
-/// What is wrong with a field.
+/// The reason why a field is invalid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum WireErrorKind {
     /// A required field is missing, or has a variant that this build does not know.
@@ -83,7 +83,7 @@ impl fmt::Display for FieldPath<'_> {
     }
 }
 
-/// Reads a part of a message; `at` is the path of `wire` in the whole message.
+/// Converts a part of a message, given its path in the whole message.
 pub(crate) trait FromWire<W>: Sized {
     fn from_wire(wire: W, path: FieldPath<'_>) -> Result<Self, WireError>;
 }

@@ -1,4 +1,4 @@
-//! The wire: gRPC services and messages, and their conversions from and to the model.
+//! The wire protocol: gRPC services and messages, and their conversions from and to the model types.
 //!
 //! The `.proto` files are the reference for the protocol. The test `regenerate` generates the Rust code in
 //! `src/gen` from them. That code is checked in, so that builds need no protobuf compiler. This crate makes
@@ -28,7 +28,7 @@ pub mod aggregator {
     }
 }
 
-/// What the aggregator tells workers about each other's specs.
+/// The service through which a worker reads the spec reports of other workers from the aggregator.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
@@ -36,7 +36,7 @@ pub mod reports {
     include!("gen/multibeam.reports.v1.rs");
 }
 
-/// What a running spec does.
+/// The service for progress reports of running specs.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
@@ -44,7 +44,7 @@ pub mod progress {
     include!("gen/multibeam.progress.v1.rs");
 }
 
-/// What the process of a run answers on its control socket.
+/// The service on the control socket of a run's process.
 #[doc(hidden)]
 #[allow(missing_docs, reason = "generated; the .proto files hold the documentation")]
 #[allow(clippy::pedantic, clippy::nursery, unreachable_pub)]
@@ -59,11 +59,11 @@ pub const MAX_MESSAGE_BYTES: usize = 64 << 20;
 /// The largest file that a worker sends to the results, in bytes.
 pub const MAX_FILE_BYTES: usize = 32 << 20;
 
-/// In the metadata of an `UNAVAILABLE` status: this coordinator works, but another one is active.
+/// A metadata key of an `UNAVAILABLE` status: this coordinator is healthy, but another one is active.
 pub const STANDBY: &str = "multibeam-standby";
 
-/// In the metadata of a `FAILED_PRECONDITION` status: the group knows the sender with a different data
-/// directory.
+/// A metadata key of a `FAILED_PRECONDITION` status: the sending aggregator's data directory differs from the one that
+/// its peers remember.
 pub const DISOWNED: &str = "multibeam-disowned";
 
 /// The size of the pieces that [`chunks`] makes, in bytes.

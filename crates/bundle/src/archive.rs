@@ -1,4 +1,4 @@
-//! A submission as an archive, and checksums of files.
+//! Packs a conformance submission into a tar archive, and computes file checksums.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,11 +13,10 @@ use crate::plan::Submission;
 /// Bytes that are hashed at a time.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// Hex digits of a SHA-256.
 const SHA256_HEX_LEN: usize = 64;
 
-/// Writes a compressed tar archive with the files of a submission in `vX.Y/PRODUCT`. All files get the time
-/// at which the target ended, so the same results give the same bytes.
+/// Writes a compressed tar archive with the files of a submission in `vX.Y/PRODUCT`. Every file's timestamp is the time
+/// at which its tests finished, so the archive is reproducible.
 ///
 /// # Errors
 /// When a file cannot be read or changes in the meantime, or the output cannot be written.
@@ -39,7 +38,7 @@ pub fn write(
 pub struct Checksums(BTreeMap<String, String>);
 
 impl Checksums {
-    /// Reads what [`Display`](fmt::Display) has written. Other lines are ignored.
+    /// Parses the [`Display`](fmt::Display) format. Other lines are ignored.
     #[must_use]
     pub fn parse(text: &str) -> Self {
         let line = |line: &str| {

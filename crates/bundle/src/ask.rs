@@ -1,4 +1,4 @@
-//! Asking for the content of a product file if there is none.
+//! Prompts on the terminal for the product details of a conformance submission, if there is no product file.
 
 use std::io::{self, BufRead, Write};
 
@@ -81,7 +81,7 @@ fn read_setup_steps(input: &mut impl BufRead, out: &mut impl Write) -> io::Resul
             return Ok(has_text.then_some(text));
         };
         if line.trim_end() != "." {
-            // A product file has no other control characters.
+            // A product file allows no control characters except tabs and newlines.
             text.extend(line.trim_end().chars().filter(|c| !c.is_control() || *c == '\t'));
             text.push('\n');
         } else if text.trim().is_empty() {
@@ -98,7 +98,7 @@ fn read_line(input: &mut impl BufRead) -> io::Result<Option<String>> {
     Ok((input.read_line(&mut line)? > 0).then_some(line))
 }
 
-/// A product file with the answers, so that nobody has to give them again.
+/// Serializes the answers as a product file, so that they need not be entered again.
 #[must_use]
 pub fn file_text(file: &ProductFile) -> String {
     let quoted = |text: &str| serde_json::Value::from(text).to_string();

@@ -1,4 +1,4 @@
-//! Functions of earlier releases.
+//! Backward-compatible wrappers for the API of earlier releases.
 
 use multibeam_conformance::{Request, verify};
 

@@ -1,10 +1,9 @@
-//! Making submissions from the results of runs: `vX.Y/PRODUCT` with the four files that the CNCF expects, and
-//! the title and text of a pull request.
+//! Generates CNCF conformance submissions from run results: the directory `vX.Y/PRODUCT` with its four files, and the
+//! title and body of the pull request.
 //!
-//! A [`ProductFile`] describes the product for all releases; if there is none, [`ask`] asks for its content.
-//! What was run is in a run's `run.json`. [`plan()`] decides which targets become which submissions.
-//! [`product_yaml`], [`readme()`], and [`pull_request`] write the texts that go with the run's own `e2e.log`
-//! and `junit_01.xml`.
+//! A [`ProductFile`] describes the product for all releases; if there is none, [`ask`] prompts for its content.
+//! [`plan()`] maps each target (a configuration under test) in a run's `run.json` to a submission. [`product_yaml`],
+//! [`readme()`], and [`pull_request`] generate the texts that accompany the run's `e2e.log` and `junit_01.xml`.
 //!
 //! The crate opens no files and reads no clock: the same run and product file give the same bytes. It does
 //! not verify submissions; `conformance` does that, with the files as they were written.

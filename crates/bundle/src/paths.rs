@@ -1,6 +1,7 @@
-//! Removes the directories of the vendor's machine from what is published. They are private, and of no use to others.
+//! Strips local directories from the paths in a published submission. They are private to the vendor's machine, and of
+//! no use to others.
 
-/// The flags of `e2e.test` with paths on the nodes, or with patterns.
+/// The `e2e.test` flags whose values are left unchanged, because they are paths on the nodes, or patterns.
 const VERBATIM_FLAGS: [&str; 9] = [
     "cert-dir",
     "container-runtime-endpoint",
@@ -23,7 +24,7 @@ fn portable_path(path: &str) -> String {
     }
 }
 
-/// The arguments of a suite, with its files in the working directory.
+/// Rewrites a suite's arguments so that their paths point into the working directory.
 pub(crate) fn portable_arguments(arguments: &[String]) -> Vec<String> {
     let mut flag = "";
     let mut rewritten = Vec::new();
@@ -40,12 +41,12 @@ pub(crate) fn portable_arguments(arguments: &[String]) -> Vec<String> {
     rewritten
 }
 
-/// A value that may be a path with spaces, or a list of them.
+/// Strips the directories from a value that may be a path with spaces, or a list of such paths.
 pub(crate) fn strip_directories_from_value(value: &str) -> String {
     strip_directories(value, "=,:")
 }
 
-/// A text with only the last name of each path.
+/// Strips the directories from the paths in free text.
 pub(crate) fn without_directories(text: &str) -> String {
     strip_directories(text, "=,:;()[]'\"` \t\n")
 }

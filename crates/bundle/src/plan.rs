@@ -1,4 +1,4 @@
-//! Which targets become which submissions.
+//! Plans one CNCF conformance submission for each target (a configuration under test) of the given runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,9 +29,9 @@ pub enum PlanError {
         "expected one of the targets of the runs, got {name:?} (hint: the targets are {known})"
     )]
     Unknown {
-        /// What was asked for.
+        /// The requested target.
         name: String,
-        /// What there is.
+        /// The existing targets, separated by commas.
         known: String,
     },
     /// A target without results.
@@ -59,14 +59,14 @@ pub enum PlanError {
     Twice {
         /// The directory.
         directory: String,
-        /// Run and name of one.
+        /// The name and run of the first target.
         first: String,
-        /// Run and name of the other.
+        /// The name and run of the second target.
         second: String,
     },
 }
 
-/// Plans a submission for each target, or only for those in `selected_targets` if there are any. The order is that of the
+/// Plans a submission for each target in `selected_targets`, or for all targets if it is empty, in the order of the
 /// runs and their targets.
 ///
 /// # Errors
@@ -128,11 +128,11 @@ pub fn unused_targets<'a>(runs: &[RunJson], file: &'a ProductFile) -> Vec<&'a st
     file.targets().filter(|name| !run_targets.contains(name)).collect()
 }
 
-/// Keys of the product file for which submissions still have the value of [`EXAMPLE`], each once. Keys that
-/// other products may share with the example are left out.
+/// The product file keys for which any submission still has the placeholder value from [`EXAMPLE`], without duplicates.
+/// Keys that real products may share with the example are omitted.
 ///
 /// # Panics
-/// When the example is invalid, which a test would have found.
+/// If the built-in example is invalid, which a test rules out.
 #[must_use]
 pub fn placeholder_keys(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
@@ -148,10 +148,10 @@ pub fn placeholder_keys(submissions: &[Submission<'_>]) -> Vec<&'static str> {
     keys
 }
 
-/// The keys for all releases and targets that still have the value of the example product file.
+/// The top-level keys of a product file that still have the placeholder value from [`EXAMPLE`].
 ///
 /// # Panics
-/// When the example is invalid, which a test would have found.
+/// If the built-in example is invalid, which a test rules out.
 #[must_use]
 pub fn example_keys(file: &ProductFile) -> Vec<&'static str> {
     let example = parse("", EXAMPLE.as_bytes()).expect("the example is good").file;
@@ -165,7 +165,7 @@ impl Submission<'_> {
         format!("{}/{}", self.release, self.product.directory)
     }
 
-    /// A name for files that go with it: `vX.Y-PRODUCT`.
+    /// The base name for accompanying files: `vX.Y-PRODUCT`.
     #[must_use]
     pub fn name(&self) -> String {
         format!("{}-{}", self.release, self.product.directory)

@@ -1,4 +1,4 @@
-//! The product file, which describes a product for all releases.
+//! Parses the product file, in which a vendor describes a product to certify, for all Kubernetes releases.
 
 mod table;
 
@@ -19,13 +19,13 @@ pub const EXAMPLE: &str = include_str!("../examples/product.yaml");
 /// A valid product file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParsedProductFile {
-    /// What it says.
+    /// The content of the file.
     pub file: ProductFile,
     /// Probable mistakes.
     pub warnings: Diagnostics,
 }
 
-/// A product, and what is different for a release or a target.
+/// A product description, with overrides for individual releases and targets (configurations under test).
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ProductFile {
     /// Releases that can be certified now; empty when the file does not say.
@@ -35,7 +35,7 @@ pub struct ProductFile {
     targets: BTreeMap<String, ProductValues>,
 }
 
-/// The values in one part of the file.
+/// The values at the top level of the file, or the overrides for one release or target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct ProductValues {
     pub(crate) directory: Option<String>,
@@ -93,7 +93,7 @@ impl ProductFile {
         Self { common, ..Self::default() }
     }
 
-    /// Reads everything that is valid. The rest has already been reported.
+    /// Reads the valid values. Schema validation has already reported the invalid ones.
     fn from_node(root: &Node) -> Self {
         let minor = |text: &str| Minor::of_directory(text);
         let qualifying = root.get("qualifying").map(Node::items).unwrap_or_default();
@@ -122,7 +122,7 @@ impl ProductFile {
         values.into_product()
     }
 
-    /// Targets that have values of their own in the file.
+    /// The targets that have overrides in the file.
     pub(crate) fn targets(&self) -> impl Iterator<Item = &str> {
         self.targets.keys().map(String::as_str)
     }
@@ -174,8 +174,7 @@ impl Product {
         entry.map_or("", |(_, value)| value)
     }
 
-    /// Keys of the product file for which both have the same value, without those where this is likely a
-    /// coincidence.
+    /// The product file keys for which both products have the same value, except those that often match by coincidence.
     pub(crate) fn keys_with_same_value(&self, other: &Self) -> Vec<&'static str> {
         let fields = FIELDS.iter().filter(|info| info.identifies_product()).map(|info| info.name);
         let same =

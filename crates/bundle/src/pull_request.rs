@@ -1,4 +1,4 @@
-//! The title and text of a pull request.
+//! Generates the title and body of the pull request for a CNCF conformance submission.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use multibeam_model::markdown::code;
 use crate::FILES;
 use crate::plan::Submission;
 
-/// The most findings of a rule that are listed.
+/// How many findings are listed per rule.
 const MAX_FINDINGS_SHOWN: usize = 5;
 
 /// The title that the CNCF's bot expects.
@@ -24,7 +24,7 @@ pub fn files(submission: &Submission<'_>) -> Vec<String> {
     FILES.iter().map(|name| format!("{}/{name}", submission.directory())).collect()
 }
 
-/// The text: what is submitted, what was checked, and what only people can check.
+/// The body: the product, the verification result, and a checklist for the submitter.
 #[must_use]
 pub fn body(submission: &Submission<'_>, verification: &VerificationReport) -> String {
     let product = &submission.product;
@@ -70,7 +70,7 @@ pub fn body(submission: &Submission<'_>, verification: &VerificationReport) -> S
     out
 }
 
-/// The reasons why a submission is not verified. It was written with --force.
+/// Lists why the submission is not verified, which happens only with `--force`.
 fn write_problems(out: &mut String, verification: &VerificationReport) {
     let _ = writeln!(out, "**`multibeam verify` says: {}.** Found:\n", verification.verdict);
     for outcome in &verification.outcomes {

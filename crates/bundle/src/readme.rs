@@ -1,4 +1,7 @@
-//! README.md: how to reproduce the results, and how they were produced.
+//! Generates the README.md of a conformance submission: how the results were produced, and how to reproduce them.
+//!
+//! The README also lists *lost attempts*: executions of specs that were cut short by the loss of their process, worker,
+//! or cluster.
 
 use std::fmt::Write as _;
 
@@ -17,13 +20,13 @@ use crate::run_file::{
     KUBECTL_PATH_FLAG, command_line, flag_values, render_run_file, with_portable_paths,
 };
 
-/// The most characters of a cause. The rest is output of a process.
+/// The length at which the cause of a lost attempt is truncated. The rest is process output.
 const MAX_CAUSE_CHARS: usize = 200;
 
 /// How many specs of a lost attempt the README names.
 const MAX_SPECS_NAMED: usize = 3;
 
-/// What a README is made of.
+/// The inputs for generating a README.
 #[derive(Debug, Clone, Copy)]
 pub struct Reproduction<'a> {
     /// The submission.
@@ -34,8 +37,7 @@ pub struct Reproduction<'a> {
     pub evidence: &'a Evidence,
 }
 
-/// The text of README.md. `verification` says whether the results can be certified, and `is_official` whether the run took
-/// its suite from Kubernetes' own registry.
+/// The text of README.md. `is_official` is whether the run took its suite from Kubernetes' own registry.
 #[must_use]
 pub fn render_readme(
     inputs: &Reproduction<'_>,
@@ -91,7 +93,7 @@ fn write_result(out: &mut String, verification: &VerificationReport) {
     out.push('\n');
 }
 
-/// What is known about who built the suite, and where to get it.
+/// Describes who built the suite, as far as known, and where to get it.
 fn provenance(suite: &SuiteJson, is_official: bool) -> String {
     let version = suite.version.as_deref().unwrap_or("unknown");
     let formatted_version = code(version);
@@ -206,6 +208,7 @@ fn write_run_details(out: &mut String, inputs: &Reproduction<'_>, suite: &SuiteJ
     out.push('\n');
 }
 
+/// Describes which clusters ran the specs. A session is one Ginkgo run on one cluster.
 fn write_spec_distribution(out: &mut String, inputs: &Reproduction<'_>) {
     let target = inputs.submission.target;
     out.push_str("## How the specs were distributed\n\n");
@@ -260,7 +263,7 @@ fn write_spec_distribution(out: &mut String, inputs: &Reproduction<'_>) {
     }
 }
 
-/// `no_repeats`: whether Ginkgo itself runs every spec only once.
+/// Lists the lost attempts. `no_repeats` is whether Ginkgo itself ran every spec only once.
 fn write_lost_attempts(out: &mut String, lost: &[LostAttemptJson], no_repeats: bool) {
     out.push_str("## Lost attempts\n\n");
     if lost.is_empty() {
@@ -309,7 +312,8 @@ fn write_clean_ups(out: &mut String, inputs: &Reproduction<'_>) {
     out.push('\n');
 }
 
-/// The notes of the run about a target. A better list of required tests may be known by now.
+/// The run's notes about a target. Omits the note that the suite's own list of required tests was used, because a
+/// better list may be known by now.
 fn notes<'a>(run: &'a RunJson, target: &'a TargetJson) -> impl Iterator<Item = &'a str> {
     run.notes
         .iter()

@@ -1,5 +1,5 @@
-//! How to repeat a run: a run file that selects the same specs, and the command line of the suite
-//! itself.
+//! Generates the reproduction steps for a submission's README: a run file that selects the same specs, and the
+//! equivalent `e2e.test` command line.
 
 use multibeam_ginkgo::argv::given::take;
 use multibeam_results::run_json::{RunJson, SuiteJson, TargetJson};
@@ -16,7 +16,7 @@ const LABEL_FILTER: &str = "--ginkgo.label-filter=";
 /// The flag for the path of `kubectl`, if it is not on the `PATH`.
 pub(crate) const KUBECTL_PATH_FLAG: &str = "--kubectl-path=";
 
-/// The suite as others can start it.
+/// A copy of the suite description whose arguments have no machine-specific paths.
 pub(crate) fn with_portable_paths(suite: &SuiteJson) -> SuiteJson {
     let mut arguments = suite.arguments.clone();
     if let Some(path) = take(&mut arguments, &["kubectl-path"]).pop() {
@@ -30,7 +30,7 @@ pub(crate) fn with_portable_paths(suite: &SuiteJson) -> SuiteJson {
 /// valid YAML.
 pub(crate) fn render_run_file(run: &RunJson, target: &TargetJson, suite: &SuiteJson) -> String {
     let mut text = String::from("apiVersion: multibeam.dev/v1\nkind: Run\n");
-    // With a mode, the specs are selected on the command line and not in the file.
+    // If the run used `--mode`, that flag selects the specs, so the run file must not.
     let has_mode = run.mode.is_some();
     if run.asks_for_certificate() && !has_mode {
         text.push_str("certified: true\n");

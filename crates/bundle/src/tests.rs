@@ -1,4 +1,4 @@
-//! The files of a submission, from a run and a product file.
+//! Tests for generating a conformance submission from a run and a product file.
 
 mod properties;
 mod support;

@@ -1,4 +1,4 @@
-//! Turning the targets of runs into submissions.
+//! Creates CNCF conformance submissions from the results of runs, for `multibeam bundle`.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -24,7 +24,8 @@ pub use super::submission::{Settings, SubmissionOutcome};
 use super::submission::{SubmissionWriter, read_checksums, write_checksums};
 pub use crate::compat::bundle_names::*;
 
-/// Makes a submission from each target.
+/// Creates a submission for each target (a tested cluster configuration). `product` loads the vendor's product details,
+/// or prompts for them.
 ///
 /// # Errors
 /// When results or the product file cannot be used, or a submission cannot be written.
@@ -42,7 +43,7 @@ pub fn bundle(
         .into_iter()
         .map(|results| (results.directory, results.summary.for_certificate()))
         .unzip();
-    // Nobody should answer the questions about the product for nothing.
+    // Fail early, before the user is prompted for product details.
     if all_runs.len() == 1 {
         reject_ineligible(&all_runs, &args.target)?;
     }
@@ -77,7 +78,7 @@ pub fn bundle(
         writer.create(submission, run, directory, &mut checksums)
     });
     let output = output.collect::<Result<_, Error>>();
-    // Even when one of them failed: the submissions before it have changed.
+    // Write the checksums even after a failure, because earlier submissions have changed.
     let output = combine_results(output, write_checksums(&args.to, checksums));
     if is_new_directory {
         // This removes only an empty directory, which is left when everything was refused.
@@ -86,7 +87,8 @@ pub fn bundle(
     output
 }
 
-/// The runs that are named, or else the newest one. A smoke test does not hide the certified run before it.
+/// Opens the runs that the user named. By default, opens the newest run that was meant for certification, and skips
+/// later ones such as smoke tests.
 fn open_runs(
     args: &Settings,
     test_lists: &Lists,
@@ -105,7 +107,7 @@ fn open_runs(
         return Ok(opened);
     }
     let newest = RunResults::open(&args.results, args.runs.first().map(String::as_str))?;
-    // A run without a summary ends the search: it may be the one that counts.
+    // Stop at a run without a summary, because it may be the intended one.
     let runs = runs_in(&args.results).into_iter().rev();
     let candidate = runs
         .map_while(|run| RunResults::of(run.path()))
@@ -129,7 +131,8 @@ fn is_for_certification(run: &RunJson, lists: &Lists) -> bool {
     })
 }
 
-/// Refuses wanted targets that are only a part of a run, also with `--force`.
+/// Fails if a selected target ran only a shard of the specs, repeated them, or used `--skip-idle-waits`. `--force` does
+/// not override this.
 fn reject_ineligible(runs: &[RunJson], selected_targets: &[String]) -> Result<(), Error> {
     let reasons = runs.iter().flat_map(|run| {
         let selected = run
@@ -141,8 +144,8 @@ fn reject_ineligible(runs: &[RunJson], selected_targets: &[String]) -> Result<()
     reasons.map(Error::input).next().map_or(Ok(()), Err)
 }
 
-/// Notes keys that still have the example's values. Such a submission passes every rule, but the product does
-/// not exist.
+/// Tells the user which keys of the product file still have example values. Such a submission passes every rule, but
+/// describes no real product.
 pub fn note_example(keys: &[&str], notices: &Notices) {
     if !keys.is_empty() {
         let keys = keys.join(", ");
@@ -170,7 +173,8 @@ fn verification_request(
     })
 }
 
-/// The qualifying releases of the product file. They do not count when a newer release is known.
+/// The releases that the product file lists as eligible for certification. Empty if that list is outdated, because a
+/// newer release is known.
 fn qualifying_releases(file: &ProductFile, notices: &Notices) -> BTreeSet<Minor> {
     let newest = required_test_lists().newest();
     match file.qualifying.last().copied() {

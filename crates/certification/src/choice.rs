@@ -1,4 +1,5 @@
-//! Chooses the results to submit when several runs are given.
+//! Chooses the results to submit for CNCF certification when several runs are given. Each target of a run (one tested
+//! cluster configuration) can become a submission.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ use multibeam_runner::certification::{
 };
 use multibeam_runner::model::outcome::Verdict;
 
-/// What a target was run for. The later variants take precedence.
+/// The purpose for which a target was run. Later variants take precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RunPurpose {
     /// A smoke test, a rerun, or another suite.
@@ -48,7 +49,7 @@ struct Candidate<'a> {
 }
 
 impl Candidate<'_> {
-    /// Its labels, without those that name a version: a fixed build has a new one.
+    /// The target's labels, without version labels. A fixed build has a new version, but is still the same product.
     fn labels(&self) -> BTreeMap<&String, &String> {
         self.target.labels.iter().filter(|(_, value)| Minor::parse(value).is_none()).collect()
     }
@@ -57,7 +58,7 @@ impl Candidate<'_> {
         timestamp(&self.run.started) > timestamp(&other.run.started)
     }
 
-    /// Whether it has passed after the last certified run of its submission did not.
+    /// Whether this target passed, and the previous certified run for the same submission did not.
     fn is_fix(&self, candidates: &[Self]) -> bool {
         let has_passed = |candidate: &Self| candidate.target.verdict == Some(Verdict::Passed);
         let certified = candidates.iter().filter(|other| {
@@ -76,7 +77,8 @@ impl Candidate<'_> {
         }
         let is_same_submission =
             |a: &Self, b: &Self| a.destination == b.destination && a.labels() == b.labels();
-        // A target may be named after the version of its cluster. Names only tell the targets of one run apart.
+        // A target's name may include its cluster's version, and so change between runs. Names must match only if a run
+        // has several targets for the same submission.
         let is_unique_in_run = |candidate: &Self| {
             candidates
                 .iter()
@@ -91,7 +93,7 @@ impl Candidate<'_> {
             && (self.purpose, self.is_later_than(other)) > (other.purpose, false)
     }
 
-    /// Why it is not submitted.
+    /// Why the target is not submitted; `None` if it is.
     fn exclusion_note(&self, candidates: &[Self], is_named: bool) -> Option<String> {
         let (name, run) = (&self.target.name, &self.run.run);
         let better = candidates.iter().filter(|other| other.replaces(self, candidates));
@@ -117,8 +119,8 @@ impl Candidate<'_> {
     }
 }
 
-/// The runs without the targets that are not to be submitted, and a note for each of those. `selected_targets` has the names of the
-/// wanted targets, unless all are wanted.
+/// Removes the targets that should not be submitted from `runs`, and returns a note for each. An empty
+/// `selected_targets` selects all.
 pub(crate) fn choose_targets(
     runs: &[RunJson],
     product_file: &ProductFile,
@@ -166,7 +168,7 @@ mod tests {
 
     use super::*;
 
-    /// Each run is whether it was certified, and whether it passed.
+    /// Each run is given as a pair: whether it was certified, and whether it passed.
     #[test]
     fn exactly_one_of_several_runs_is_submitted() {
         let file = multibeam_bundle::parse("", multibeam_bundle::EXAMPLE.as_bytes()).unwrap().file;

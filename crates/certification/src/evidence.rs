@@ -1,4 +1,5 @@
-//! Collecting what `verify` and `bundle` check: results on disk, and what web servers answer for their URLs.
+//! Collects the *evidence* that `multibeam verify` and `multibeam bundle` check: conformance results on disk, and the
+//! HTTP responses for the product's URLs.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -20,8 +21,8 @@ use multibeam_text::sanitize_line;
 use super::online;
 pub use crate::compat::evidence_names::*;
 
-/// The paths to read, and whether every target of the named runs has results. Of a run only the directories
-/// of its targets are read, not what was exported next to them.
+/// Expands run directories into their targets' directories, and skips exported files. Also returns whether every target
+/// has results and is eligible for certification.
 pub fn result_paths(paths: &[PathBuf], notices: &Notices) -> (Vec<PathBuf>, bool) {
     let mut expanded = Vec::new();
     let (mut is_complete, mut ineligible) = (true, BTreeSet::new());
@@ -61,7 +62,7 @@ fn owning_run_and_target(directory: &Path) -> Option<(RunJson, TargetJson)> {
     Some((run, target))
 }
 
-/// Whether the results in a place can be certified. If they are in a run of Multibeam, its summary counts too.
+/// Checks whether results can be certified. If they belong to a Multibeam run, its summary is checked too.
 #[doc(hidden)]
 #[must_use]
 pub fn verify_for_certification(
@@ -75,7 +76,7 @@ pub fn verify_for_certification(
     }
 }
 
-/// Compares results that lie in a run of Multibeam with the checksums of that run.
+/// Verifies results that belong to a Multibeam run against that run's checksums.
 ///
 /// # Errors
 /// Names the first file that is damaged.
@@ -91,7 +92,8 @@ pub fn verify_run_checksums(evidence: &[Evidence]) -> Result<(), Error> {
     Ok(())
 }
 
-/// Says that a target is a shard, is repeated, or skips idle waits. It may have all required tests all the same.
+/// Explains why a target cannot be certified even with all required tests: it ran as a shard, repeated its specs, or
+/// used `--skip-idle-waits`.
 pub(crate) fn ineligibility_reason(run: &RunJson, target: &TargetJson) -> Option<String> {
     let is_disqualifying = |obstacle: &CertificationObstacle| {
         !matches!(obstacle, CertificationObstacle::Rerun(_) | CertificationObstacle::Mode(_))
@@ -121,7 +123,7 @@ pub fn conformance_results(mut evidence: Vec<Evidence>, notices: &Notices) -> Ve
     evidence
 }
 
-/// Asks the web servers whether the URLs in these results lead somewhere.
+/// Checks that the URLs in these results are reachable.
 ///
 /// # Errors
 /// When the system's certificates cannot be read.

@@ -1,7 +1,7 @@
 //! Certified Kubernetes: which tests a release requires, whether results pass the rules, and submissions.
 //!
-//! This is the shell around the crates `conformance` and `bundle`: it starts suites for their lists, asks web servers,
-//! and writes submissions. It prints nothing.
+//! This is the I/O layer around the crates `conformance` and `bundle`: it runs suites to list their tests, makes web
+//! requests, and writes submissions. It prints nothing.
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 

@@ -1,4 +1,5 @@
-//! Lists of conformance tests: known ones, from a file, or printed by a suite binary.
+//! Loads the list of required conformance tests (a [`Catalog`]): built in or cached, from a file, or from a suite
+//! binary.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -34,33 +35,33 @@ pub enum SourceError {
     /// The file cannot be read.
     #[error("cannot read {path}")]
     Read {
-        /// Which.
+        /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
     /// The suite cannot be started.
     #[error("cannot start {path}")]
     Start {
-        /// Which.
+        /// The suite binary.
         path: PathBuf,
-        /// What the system says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
     /// The suite has not printed a list in time.
     #[error("`{path} {LIST_FLAG}` did not print a list within {} s", LIST_TIMEOUT.as_secs())]
     TooSlow {
-        /// Which.
+        /// The suite binary.
         path: PathBuf,
     },
     /// The content or output is not a list.
     #[error("{path}")]
     Content {
-        /// Which.
+        /// The file or binary.
         path: PathBuf,
-        /// What is wrong.
+        /// The parse error.
         #[source]
         source: CatalogError,
     },
@@ -70,21 +71,21 @@ pub enum SourceError {
          (hint: give its conformance.yaml or suite binary instead)"
     )]
     Unknown {
-        /// Which.
+        /// The requested release.
         minor: Minor,
-        /// The oldest that is.
+        /// The oldest built-in release.
         oldest: Minor,
-        /// The newest that is.
+        /// The newest built-in release.
         newest: Minor,
     },
-    /// A folder or an archive has the suite of another release.
+    /// A directory or an archive has the suite of another release.
     #[error("expected the suite of {wanted}, but {path} is that of {found}")]
     OtherSuite {
         /// The suite.
         path: PathBuf,
         /// The release that is needed.
         wanted: String,
-        /// Its own.
+        /// The suite's actual release.
         found: String,
     },
     /// The list of this release is not built in, and its suite cannot be downloaded.
@@ -94,9 +95,9 @@ pub enum SourceError {
          MULTIBEAM_REGISTRY)"
     )]
     NoSuite {
-        /// Which.
+        /// The requested release.
         release: Release,
-        /// Why not.
+        /// The download error.
         why: Box<ImageError>,
         /// How old the known lists are.
         known: String,
@@ -132,12 +133,12 @@ pub fn require_single_release(releases: &BTreeSet<Minor>, hint: &str) -> Result<
     )))
 }
 
-/// The list that a user names: a release, a conformance.yaml, or a suite binary. If a file is called like a
-/// release, the file is used. A directory is not: in a checkout of submissions, all directories have such
-/// names.
+/// Loads the list that `name` refers to: a release, a conformance.yaml, or a suite binary. If `name` is both a release
+/// and a file, the file is used. A directory of that name is ignored, because a checkout of submissions has directories
+/// named after releases.
 ///
 /// # Errors
-/// When there is none.
+/// If no list can be loaded.
 pub fn load_list_by_name(name: &str, notices: &Notices) -> Result<Catalog, SourceError> {
     match Release::parse(name) {
         Some(release) if !Path::new(name).is_file() => from_release(name, release, notices),
@@ -145,7 +146,7 @@ pub fn load_list_by_name(name: &str, notices: &Notices) -> Result<Catalog, Sourc
     }
 }
 
-/// The lists for these results. With `online`, those that are not known are taken from their suites first.
+/// The test lists for these results. With `online`, missing lists are first fetched from their releases' suites.
 pub fn lists_for(
     evidence: &[Evidence],
     request: &Request,
@@ -175,7 +176,7 @@ pub fn lists_for(
 /// The list of a release: a known one, or else that of its suite. `name` is what the user calls the release.
 ///
 /// # Errors
-/// When there is none.
+/// If no list can be loaded.
 fn from_release(name: &str, release: Release, notices: &Notices) -> Result<Catalog, SourceError> {
     let lists = required_test_lists();
     let Some(tag) = lists.suite_to_ask(release) else {
@@ -194,7 +195,7 @@ fn from_release(name: &str, release: Release, notices: &Notices) -> Result<Catal
     })
 }
 
-/// Gets the suite with this tag as `run` does, which also keeps its list.
+/// Fetches the suite with this tag as `multibeam run` does, which also caches its list.
 fn from_suite(release: Release, tag: &str, notices: &Notices) -> Result<Catalog, SourceError> {
     let fetched = block_on(async {
         let files = fetch_suite(&suite_source(None)?, tag, notices).await?;
@@ -242,7 +243,7 @@ pub fn load_list_from_file(path: &Path) -> Result<Catalog, SourceError> {
 /// The list of a conformance.yaml.
 ///
 /// # Errors
-/// When it is not one.
+/// If the file is unreadable or invalid.
 fn from_yaml_file(path: &Path) -> Result<Catalog, SourceError> {
     let read_error = |source| SourceError::Read { path: path.to_owned(), source };
     // One byte over the limit, so that the parser can report a file that is too large.
@@ -255,7 +256,7 @@ fn from_yaml_file(path: &Path) -> Result<Catalog, SourceError> {
 /// The list that a suite binary prints. This needs no cluster.
 ///
 /// # Errors
-/// When it prints none.
+/// If the binary does not print a valid list.
 fn from_binary(path: &Path) -> Result<Catalog, SourceError> {
     let start_error = |source| SourceError::Start { path: path.to_owned(), source };
     // With the full path, so that a bare name means a file in this directory and not a program on the PATH.
@@ -270,7 +271,7 @@ fn from_binary(path: &Path) -> Result<Catalog, SourceError> {
     parse_catalog(path, Origin::Binary(path.display().to_string()), &bytes)
 }
 
-/// Everything that the program prints on standard output. It is killed when this future is dropped.
+/// Runs the suite with [`LIST_FLAG`], and returns its standard output. Dropping the future kills it.
 async fn list_output(binary: &Path) -> io::Result<Vec<u8>> {
     let mut command = tokio::process::Command::new(binary);
     command.arg(LIST_FLAG).env_remove("KUBECONFIG").kill_on_drop(true);
@@ -280,7 +281,7 @@ async fn list_output(binary: &Path) -> io::Result<Vec<u8>> {
     if let Some(output) = child.stdout.take() {
         output.take(MAX_SMALL_FILE_BYTES + 1).read_to_end(&mut bytes).await?;
     }
-    // With more output than that, the program would block until somebody reads on.
+    // Beyond the limit, the child may be blocked on its pipe, so do not wait for it.
     if bytes.len() as u64 <= MAX_SMALL_FILE_BYTES {
         child.wait().await?;
     }

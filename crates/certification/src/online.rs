@@ -1,4 +1,4 @@
-//! Questions for web servers: do these URLs lead somewhere, and which release of Kubernetes is the newest?
+//! Online checks for certification: whether a product's URLs are reachable, and which Kubernetes release is the newest.
 
 mod client;
 mod newest;

@@ -1,4 +1,4 @@
-//! The newest release of Kubernetes, which decides which releases qualify.
+//! Determines the newest Kubernetes release, which decides which releases qualify for certification.
 
 use multibeam_conformance::Minor;
 use multibeam_runner::ErrorKind;
@@ -9,8 +9,7 @@ use multibeam_runner::notice::Notices;
 use super::online::newest_release;
 pub use crate::compat::releases_names::*;
 
-/// The newest release: the one given by the user or, with `online`, the one that Kubernetes names. Sends a
-/// note and gives `None` when that question has no answer.
+/// Returns `given`, or, with `online`, fetches the newest release. If that fails, emits a note and returns `None`.
 pub fn resolve_latest_release(
     given: Option<Minor>,
     online: bool,

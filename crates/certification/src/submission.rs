@@ -1,5 +1,5 @@
-//! Writing one submission. It is written to a temporary directory, verified there, and then moved to its
-//! place.
+//! Writes one CNCF conformance submission: stages it in a temporary directory, verifies it, and moves it to its
+//! destination.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -22,30 +22,30 @@ use multibeam_runner::notice::Notices;
 use super::evidence::check_urls;
 use super::lists::lists_for;
 
-/// The directory for texts of pull requests. They are not part of a submission, which has exactly four files.
+/// The directory for pull request titles and bodies. They are not part of a submission, which has exactly four files.
 const PULL_REQUESTS_DIR: &str = "pull-requests";
 
-/// Checksums of what was archived.
+/// Lists the checksums of the archives and the files in them.
 const CHECKSUMS_FILE: &str = "SHA256SUMS";
 
-/// Which submissions to make, and how.
+/// The options of `multibeam bundle`.
 #[derive(Clone, Debug, Default)]
 pub struct Settings {
-    /// The ids or directories of runs; the newest run if there is none.
+    /// The ids or directories of the runs. Empty means the newest run.
     pub runs: Vec<String>,
     /// The results directory.
     pub results: PathBuf,
-    /// The names of the targets; all if there is none.
+    /// The names of the targets. Empty means all.
     pub target: Vec<String>,
     /// The directory for the submissions.
     pub to: PathBuf,
-    /// Whether to write an archive of each, too.
+    /// Whether to also write each submission as a `.tar.gz`.
     pub archive: bool,
-    /// Whether to write submissions that are not verified.
+    /// Whether to write submissions that fail verification.
     pub force: bool,
     /// Whether warnings count as errors.
     pub strict: bool,
-    /// Whether to ask web servers.
+    /// Whether to use the network, to check URLs and fetch release information.
     pub online: bool,
     /// The newest release, if the user names it.
     pub latest: Option<Minor>,
@@ -58,13 +58,12 @@ pub struct Settings {
 /// The result for one submission.
 #[derive(Debug)]
 pub struct SubmissionOutcome {
-    /// What its checks found.
+    /// The result of the verification.
     pub checked: VerificationReport,
-    /// Where it is; `None` if it was refused.
+    /// The submission's directory; `None` if it was rejected.
     pub directory: Option<PathBuf>,
 }
 
-/// Writes submissions.
 pub(super) struct SubmissionWriter<'a> {
     pub(super) args: &'a Settings,
     pub(super) notices: &'a Notices,
@@ -73,7 +72,7 @@ pub(super) struct SubmissionWriter<'a> {
 }
 
 impl SubmissionWriter<'_> {
-    /// Makes a submission from the target's files in the run's directory, and adds its checksums.
+    /// Creates a submission from the target's files in the run's directory, and updates `checksums`.
     pub(super) fn create(
         &self,
         submission: &Submission<'_>,
@@ -83,8 +82,7 @@ impl SubmissionWriter<'_> {
     ) -> Result<SubmissionOutcome, Error> {
         let output_dir = &self.args.to;
         let destination = output_dir.join(submission.directory());
-        // The rules look at the directory's name, so it is the final one, inside a directory that nobody
-        // takes for a submission.
+        // Verification checks the directory's name, so stage it under its final name, inside a hidden parent.
         let staging = output_dir.join(format!(".{}.part", submission.name()));
         let staged = staging.join(submission.directory());
         ignore_not_found(&staging, fs::remove_dir_all(&staging))?;
@@ -123,7 +121,8 @@ impl SubmissionWriter<'_> {
         combine_results(outcome, ignore_not_found(&staging, fs::remove_dir_all(&staging)))
     }
 
-    /// Writes the files, and gives the list of the target's suite and the known lists.
+    /// Writes the submission's files to `staged`. Returns the required tests as the run's suite listed them, and the
+    /// built-in or cached test lists of all releases.
     fn stage_files(
         &self,
         submission: &Submission<'_>,
@@ -148,7 +147,7 @@ impl SubmissionWriter<'_> {
             fs::copy(target_dir.join(name), &copied)
                 .map_err(|error| write_error(&copied, error))?;
         }
-        // A submission does not have this file, so the request has to say that it is only the suite's.
+        // The list's file is not part of a submission, so mark the list as coming from the suite binary.
         let mut suite_list = evidence.parsed_required_tests().cloned();
         suite_list.iter_mut().for_each(|suite_list| {
             suite_list.origin = Origin::Binary(submission.target.name.clone())
@@ -180,7 +179,6 @@ impl SubmissionWriter<'_> {
         Ok(verify_certifiability(run, submission.target, evidence, &request, lists))
     }
 
-    /// Writes the title and text of the pull request.
     fn write_pull_request_text(
         &self,
         submission: &Submission<'_>,
@@ -223,7 +221,7 @@ impl SubmissionWriter<'_> {
     }
 }
 
-/// Moves a submission to its place. An earlier submission there is replaced, but other files are not.
+/// Replaces an earlier submission at `destination`, but fails if that directory contains other files.
 fn move_to_destination(staged: &Path, destination: &Path) -> Result<(), Error> {
     let failed = |error: io::Error| write_error(destination, error);
     if destination.exists() {
@@ -243,7 +241,7 @@ fn move_to_destination(staged: &Path, destination: &Path) -> Result<(), Error> {
     fs::rename(staged, destination).map_err(failed)
 }
 
-/// The checksums of earlier calls.
+/// Reads the checksums that earlier invocations wrote, if any.
 pub(super) fn read_checksums(output_dir: &Path) -> Result<Checksums, Error> {
     let path = output_dir.join(CHECKSUMS_FILE);
     match read(&path, MAX_TEXT) {
@@ -263,7 +261,7 @@ pub(super) fn write_checksums(output_dir: &Path, mut checksums: Checksums) -> Re
     write_text(&path, &checksums.to_string())
 }
 
-/// Writes a small file, and the directories above it.
+/// Writes a small file, and creates its parent directories.
 fn write_text(path: &Path, content: &str) -> Result<(), Error> {
     write_creating_dirs(path, |out| Ok(out.write_all(content.as_bytes())?))
 }
@@ -272,7 +270,7 @@ fn archive_name(submission: &Submission<'_>) -> String {
     format!("{}.tar.gz", submission.name())
 }
 
-/// Checks a removal. It is not an error if there was nothing to remove.
+/// Treats the removal of a missing path as a success.
 fn ignore_not_found(path: &Path, removed: io::Result<()>) -> Result<(), Error> {
     match removed {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(write_error(path, error)),

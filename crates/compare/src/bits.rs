@@ -1,4 +1,4 @@
-//! Sets of targets, by their index in the comparison.
+//! A bitset of targets (configurations under test), indexed by their position in a comparison of test results.
 
 /// A set of targets. Sets can only be combined if they have the same size.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -1,4 +1,4 @@
-//! Compares the outcomes of targets.
+//! Compares spec outcomes across targets (configurations under test), and defines the result of the comparison.
 
 mod failures;
 mod table;
@@ -15,7 +15,7 @@ use crate::history::FailureTrend;
 use crate::input::Run;
 use table::OutcomeTable;
 
-/// The version of a comparison's JSON. It goes up when an older reader would be misled.
+/// The version of a comparison's JSON format. It is incremented when an older reader would misread the output.
 pub const FORMAT: u32 = 1;
 
 /// Why runs cannot be compared.
@@ -64,21 +64,21 @@ pub struct Comparison {
     pub format: u32,
     /// The compared runs, the oldest first.
     pub runs: Vec<String>,
-    /// The earlier runs, which distinguish flaky from steady failures, the oldest first.
+    /// The earlier runs, oldest first. They distinguish flaky from consistent failures.
     pub earlier: Vec<String>,
-    /// The labels that can explain something. With several runs, `run` is one of them.
+    /// The label keys that explanations may use. With several runs, `run` is one of them.
     pub labels: Vec<String>,
     /// The targets, by run and name.
     pub targets: Vec<TargetSummary>,
     /// How many specs have a result in at least one target. Includes suite nodes that failed in one.
     pub specs: usize,
-    /// How many of these fail in some targets and pass in others.
+    /// How many specs fail in some targets and pass in others.
     pub differing: usize,
-    /// How many of these fail in all targets with a result.
+    /// How many specs fail in all targets that have a result for them.
     pub failing_everywhere: usize,
     /// The failing specs, grouped by targets and message. Groups with an explanation come first.
     pub groups: Vec<Group>,
-    /// Specs that pass now, but failed before or needed further attempts.
+    /// Specs that pass now, but failed earlier or needed retries.
     pub unsteady: Vec<UnstableSpec>,
     /// Specs with a result in only some of the targets.
     pub uneven: Vec<PartiallyRunSpecs>,
@@ -88,11 +88,11 @@ pub struct Comparison {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetSummary {
-    /// Its name, with its run before it if several runs are compared.
+    /// The target's name, prefixed with its run if several runs are compared.
     pub id: String,
-    /// Its run.
+    /// The id of the target's run.
     pub run: String,
-    /// Its labels, with `run` if several runs are compared.
+    /// The target's labels, plus `run` if several runs are compared.
     pub labels: BTreeMap<String, String>,
     /// How many specs passed.
     pub passed: usize,
@@ -100,7 +100,7 @@ pub struct TargetSummary {
     pub failed: usize,
     /// How many specs were skipped or not run.
     pub skipped: usize,
-    /// How many specs a cancel interrupted.
+    /// How many specs were interrupted by a cancellation.
     pub interrupted: usize,
 }
 
@@ -116,7 +116,7 @@ pub struct Group {
     pub passing: Vec<String>,
     /// The targets where the specs have no result.
     pub undecided: Vec<String>,
-    /// The failure message of one of them.
+    /// The failure message of one of the specs.
     pub message: String,
     /// The specs, by text.
     pub specs: Vec<FailingSpec>,
@@ -126,9 +126,9 @@ pub struct Group {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct FailingSpec {
-    /// Its full text: the newest one, if it differs between targets.
+    /// The spec's full text: the newest one, if it differs between targets.
     pub spec: String,
-    /// Its other texts.
+    /// The spec's texts in other targets, where they differ.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub other_names: Vec<String>,
     /// The states of its failures, such as `failed` or `timedout`.
@@ -145,7 +145,7 @@ pub struct FailingSpec {
 pub struct TargetHistory {
     /// The target.
     pub target: String,
-    /// The result of the comparison.
+    /// Whether the failure is new, consistent, flaky, or fixed.
     #[serde(flatten)]
     pub steadiness: FailureTrend,
 }
@@ -154,13 +154,13 @@ pub struct TargetHistory {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UnstableSpec {
-    /// Its full text.
+    /// The spec's full text.
     pub spec: String,
-    /// Its earlier results, by target.
+    /// The spec's earlier results, by target.
     pub history: Vec<TargetHistory>,
 }
 
-/// Specs that have results only in some targets, and all in the same ones.
+/// Specs that all have results in the same subset of the targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PartiallyRunSpecs {
@@ -172,11 +172,11 @@ pub struct PartiallyRunSpecs {
     pub specs: Vec<String>,
 }
 
-/// Compares the targets of `runs`. `earlier` runs show what is flaky. `allowed_labels` limits the labels that can
-/// explain something. The order of runs, targets, and labels makes no difference.
+/// Compares the targets of `runs`. `earlier` runs reveal flakes. `allowed_labels` restricts the label keys that
+/// explanations may use. The order of runs, targets, and labels makes no difference.
 ///
 /// # Errors
-/// If there are no targets, a run or target is given twice, or no target has one of the labels in `allowed_labels`.
+/// If there are no targets, a run or target is given twice, or no target has one of the `allowed_labels`.
 pub fn compare(
     runs: &[Run],
     earlier: &[Run],

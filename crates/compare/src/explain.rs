@@ -1,4 +1,4 @@
-//! Finds out what distinguishes the targets in which a spec fails from those in which it passes.
+//! Finds the labels that distinguish the targets where a spec fails from those where it passes.
 //!
 //! An explanation is a condition that is true of all failing targets and of no passing one, with as few
 //! terms as possible: `kube-proxy=ipvs` is better than `cni=cilium and kubernetes≥1.35`. Each term is about
@@ -19,14 +19,14 @@ pub use crate::compat::explain_names::*;
 use term::{EquivalentTerms, candidate_terms};
 pub use term::{LabelPredicate, Term};
 
-/// Most terms of a condition. More would describe single targets.
+/// Maximum number of terms in a condition. More terms would merely identify individual targets.
 pub const MAX_TERMS: usize = 3;
 
 /// The earlier name of [`MAX_TERMS`].
 #[deprecated(note = "use `MAX_TERMS`")]
 pub const MOST_TERMS: usize = MAX_TERMS;
 
-/// Most other conditions that are listed beside the best one.
+/// How many equally good conditions are listed besides the best one.
 const MAX_ALTERNATIVES: usize = 3;
 
 /// How many combinations are tried for a pattern of failures. A matrix of eight labels with five values
@@ -40,7 +40,7 @@ const MIN_IMPROVEMENT_FACTOR: usize = 2;
 /// Terms that must all be true.
 pub type Condition = Vec<Term>;
 
-/// What explains the failures of a spec; `T` is a target.
+/// The explanation of a spec's failures in terms of target labels. `T` identifies a target.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase", tag = "kind")]
 pub enum Explanation<T> {
@@ -51,8 +51,8 @@ pub enum Explanation<T> {
         condition: Condition,
         /// Other conditions of the same length that are true of the same targets.
         also: Vec<Condition>,
-        /// The fraction of all possible sets of as many failing targets that conditions of this length could
-        /// explain. Near 0, a coincidence is unlikely. `None` if it was not counted.
+        /// How easily the match could be a coincidence: the fraction of equally large target sets that conditions of
+        /// this length could also explain. Near 0, a coincidence is unlikely. `None` if it was not computed.
         coincidence: Option<f64>,
     },
     /// No condition separates the failing from the passing targets, but one comes close.
@@ -60,24 +60,24 @@ pub enum Explanation<T> {
     Partly {
         /// The condition.
         condition: Condition,
-        /// Failing targets of which it is true.
+        /// Failing targets that match the condition.
         failing_with: Vec<T>,
-        /// Passing targets of which it is true: counter-examples.
+        /// Passing targets that match the condition: counter-examples.
         passing_with: Vec<T>,
-        /// Failing targets of which it is not true: counter-examples.
+        /// Failing targets that do not match the condition: counter-examples.
         failing_without: Vec<T>,
-        /// Passing targets of which it is not true.
+        /// Passing targets that do not match the condition.
         passing_without: Vec<T>,
         /// Whether all conditions were tried.
         exhaustive: bool,
     },
     /// No label is related to the failures.
     Nothing,
-    /// It fails in all targets with a result.
+    /// The spec fails in all targets with a result.
     Everywhere,
 }
 
-/// Explains patterns of failures in the same targets. Each pattern is searched only once.
+/// Explains pass/fail patterns over a fixed set of targets, and caches the result for each pattern.
 pub(crate) struct Explainer<'a> {
     labels: Vec<&'a BTreeMap<String, String>>,
     keys: &'a [String],
@@ -85,7 +85,7 @@ pub(crate) struct Explainer<'a> {
 }
 
 impl<'a> Explainer<'a> {
-    /// An explainer for targets with these labels. Only those in `keys` can explain something.
+    /// Creates an explainer for targets with these labels. Explanations use only the labels in `keys`.
     pub(crate) fn new(labels: Vec<&'a BTreeMap<String, String>>, keys: &'a [String]) -> Self {
         Self { labels, keys, cache: BTreeMap::new() }
     }
@@ -147,15 +147,16 @@ fn explain(
     exact.unwrap_or_else(|| closest_explanation(&choices, failing, passing, budget > 0))
 }
 
-/// The shortest condition that is true of exactly the failing targets.
+/// The shortest condition that is true of exactly the failing targets. Each choice is a set of terms that match the
+/// same targets.
 fn exact_explanation(
     choices: &[EquivalentTerms],
     failing: &TargetSet,
     passing: &TargetSet,
     budget: &mut usize,
 ) -> Option<Explanation<usize>> {
-    // Such a condition cannot have a term that is not true of every failing target. It does not need a term
-    // if another one about the same label is true of fewer targets.
+    // Every term must match all failing targets. A term is redundant if another term about the same label matches fewer
+    // targets.
     let covering: Vec<&EquivalentTerms> =
         choices.iter().filter(|choice| choice.targets.is_superset(failing)).collect();
     let is_dominated = |choice: &EquivalentTerms| {
@@ -198,7 +199,7 @@ fn exact_explanation(
     None
 }
 
-/// Calls `visit` with every combination of this many choices, and the targets of which it is true.
+/// Calls `visit` with every combination of `term_count` choices, and the targets that it matches.
 fn for_each_combination<'c>(
     choices: &[&'c EquivalentTerms],
     term_count: usize,
@@ -255,7 +256,6 @@ struct Fit {
     /// failing targets of which the condition is true, minus that of the passing ones. It is multiplied by
     /// the numbers of failing and of passing targets, which makes it a whole number.
     youden: i64,
-    /// The number of counter-examples.
     counter_examples: usize,
 }
 
@@ -274,7 +274,7 @@ impl Fit {
     }
 }
 
-/// The condition that comes closest.
+/// The condition that comes closest to separating the failing from the passing targets.
 fn closest_explanation(
     choices: &[EquivalentTerms],
     failing: &TargetSet,

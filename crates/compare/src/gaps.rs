@@ -1,7 +1,8 @@
-//! Says what did not run: specs that have stopped running in a target, and those that run in none.
+//! Finds coverage gaps: specs that have stopped running in a target, and specs that run in no target.
 //!
-//! Each run of a target is a [`RunCoverage`]. `grid` and `compare` both make a [`TargetTimeline`] of them for each target, and
-//! [`CoverageGaps::new`] finds the rest.
+//! `multibeam grid` and `multibeam compare` both build a [`TargetTimeline`] for each target (configuration under test),
+//! and pass them to [`CoverageGaps::new`]. A gap can fail the strict CI gate (`grid --gate`), unless a *note* (an entry in the
+//! user's known-failures file) accepts it.
 
 pub mod heuristics;
 mod nowhere;
@@ -19,29 +20,30 @@ pub use run_coverage::{RunCoverage, SelectedOutcome, pack_names, unpack_names};
 pub use runs::compare_runs;
 use serde::Serialize;
 
-/// The runs of a target that have ended.
+/// The finished runs of a target.
 #[derive(Debug)]
 pub struct TargetTimeline<'a> {
     /// The name of the target.
     pub target: &'a str,
-    /// Its runs, the oldest first.
+    /// The runs, oldest first.
     pub runs: Vec<RunCoverage<'a>>,
 }
 
-/// Gets the position of a timeline and the names of its specs. Gives for each the reason of a note that accepts it.
+/// Takes the index of a timeline and spec names. Returns, for each spec, the reason in the note that accepts its gap,
+/// if there is such a note.
 pub type NoteLookup<'a> = &'a dyn Fn(usize, &[&str]) -> Vec<Option<String>>;
 
-/// What did not run in the newest runs of some targets.
+/// The specs that did not run in the targets' newest runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CoverageGaps {
-    /// Specs that have stopped running. Those that fail a strict gate come first.
+    /// Specs that have stopped running. Groups that fail a strict gate come first.
     pub stopped: Vec<StoppedSpecGroup>,
-    /// Specs that are selected and run in no target, unless they are among those that have stopped.
+    /// Specs that are selected but run in no target, excluding those in `stopped`.
     pub run_nowhere: Vec<SkippedSpecs>,
-    /// The targets whose run file explains skips.
+    /// The targets for which the run file lists skips with reasons.
     pub skips: Vec<TargetSkips>,
-    /// The newest runs that do not count here, because they only repeat a few specs.
+    /// Newest runs that are ignored because they only rerun a few specs.
     pub reruns: Vec<Rerun>,
 }
 
@@ -49,21 +51,21 @@ pub struct CoverageGaps {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct StoppedSpecGroup {
-    /// Where they no longer run.
+    /// The targets in which the specs no longer run.
     pub targets: Vec<String>,
-    /// The first run in which they did not run.
+    /// The first run in which the specs did not run.
     pub since: String,
-    /// The last run in which they ran; empty if they were always held back.
+    /// The last run in which the specs ran; empty if they were always [held back](NotRunCause::HeldBack).
     pub last_run: String,
-    /// What keeps them from running in the newest run.
+    /// Why the specs did not run in the newest run.
     pub why: NotRunCause,
-    /// Their message, or the skip that matches them; may be empty.
+    /// The skip message, or the skip pattern that matches the specs; may be empty.
     pub reason: String,
-    /// The reason of the note that accepts this, if one does.
+    /// The reason of the note that accepts this gap, if there is one.
     pub note: Option<String>,
     /// The specs, by name.
     pub specs: Vec<StoppedSpec>,
-    /// Whether they are gone together with most of their suite.
+    /// Whether the specs were removed together with most of their suite.
     #[serde(skip)]
     pub has_suite_shrunk: bool,
 }
@@ -71,25 +73,25 @@ pub struct StoppedSpecGroup {
 /// A spec that has stopped running.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct StoppedSpec {
-    /// Its newest name.
+    /// The spec's newest name.
     pub spec: String,
-    /// How often in a row it had failed before that.
+    /// The number of consecutive failures before the spec stopped running.
     pub failures: usize,
 }
 
-/// What keeps a spec from running.
+/// Why a spec does not run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum NotRunCause {
-    /// It skips itself.
+    /// The spec skips itself.
     Skipped,
-    /// The filters leave it out.
+    /// The filters exclude the spec.
     Filtered,
-    /// Its source marks it as pending.
+    /// The spec is marked as pending in its source.
     Pending,
     /// An earlier spec of its Ordered container keeps failing.
     HeldBack,
-    /// The suite no longer has it.
+    /// The spec was removed from the suite.
     Gone,
 }
 
@@ -102,7 +104,7 @@ pub struct TargetSkips {
     pub skips: Vec<SkipWithReason>,
 }
 
-/// A run with another focus that selects only a few specs.
+/// A run with a different focus that selects only a few specs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Rerun {
     /// The target.
@@ -146,7 +148,7 @@ impl CoverageGaps {
         gaps
     }
 
-    /// Keeps only the specs with these names.
+    /// Keeps only the specs whose names satisfy `keep`.
     pub fn retain(&mut self, keep: impl Fn(&str) -> bool) {
         self.stopped.retain_mut(|group| {
             group.specs.retain(|spec| keep(&spec.spec));
@@ -167,7 +169,7 @@ impl CoverageGaps {
             .collect()
     }
 
-    /// Adds a group. If another target has the same one, they are joined.
+    /// Adds a group, merging it with an identical group of another target.
     fn add(&mut self, mut group: StoppedSpecGroup) {
         let targets = std::mem::take(&mut group.targets);
         let is_same = |existing: &&mut StoppedSpecGroup| {
@@ -196,7 +198,8 @@ impl CoverageGaps {
 }
 
 impl StoppedSpecGroup {
-    /// Whether they fail a strict gate. Removing a few specs does not, and a note accepts the others.
+    /// Whether the group fails a strict gate. It does not if a note accepts it, or if the specs were removed while most
+    /// of the suite remains.
     #[must_use]
     pub fn is_coverage_loss(&self) -> bool {
         (self.why != NotRunCause::Gone || self.has_suite_shrunk) && self.note.is_none()

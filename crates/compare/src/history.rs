@@ -1,4 +1,4 @@
-//! Compares failures with earlier runs: they can be new, steady, or flaky.
+//! Classifies a spec's failures against earlier runs as new, consistent, flaky, or fixed.
 
 use multibeam_reader::trend::{Mark, Rules, TestObservation, Trend, judge, marks};
 use serde::Serialize;
@@ -9,49 +9,48 @@ pub use crate::compat::history_names::*;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase", tag = "kind")]
 pub enum FailureTrend {
-    /// It fails now and then, or passed only after failed attempts.
+    /// The spec fails intermittently, or passed only on retry.
     Flaky {
         /// How often it failed, including this run.
         failed: usize,
         /// How many results there are.
         results: usize,
-        /// How often it passed only after failed attempts.
+        /// How often it passed only on retry.
         retried: usize,
     },
-    /// It fails, and has not before, but not often enough to be consistent.
+    /// The spec is newly failing, but not yet often enough to count as consistent.
     New {
         /// In how many earlier runs it passed.
         passed: usize,
     },
-    /// It fails consistently, but has not always.
+    /// The spec fails consistently, but used to pass.
     Since {
         /// The first run in which it failed.
         run: String,
         /// In how many runs it failed, including this one.
         failed: usize,
     },
-    /// It fails consistently since the first run.
+    /// The spec has failed consistently since its first result.
     Steady {
         /// In how many runs it failed, including this one.
         failed: usize,
     },
-    /// It fails, and no earlier run has a result.
+    /// The spec fails, and no earlier run has a result.
     Unknown,
-    /// It passes after a steady failure.
+    /// The spec is fixed: it passes after failing consistently.
     Mended {
         /// In how many earlier runs it failed.
         failed: usize,
     },
 }
 
-/// A spec in a run.
+/// The result of a spec in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct SpecRunResult<'a> {
-    /// The run.
+    /// The run's id.
     pub(crate) run: &'a str,
-    /// What it says about the spec.
     pub(crate) outcome: TestObservation,
-    /// How many specs passed in it.
+    /// How many specs passed in the run.
     pub(crate) passed: usize,
 }
 
@@ -63,8 +62,8 @@ impl FailureTrend {
     }
 }
 
-/// Judges a spec in a target as a grid does: the oldest run comes first, and the current one last. Returns `None` if
-/// it just passes.
+/// Classifies a spec's results in a target by the same rules as `multibeam grid`. `runs` is sorted oldest first, and
+/// ends with the current run. Returns `None` if the spec simply passes.
 pub(crate) fn classify_trend(runs: &[SpecRunResult<'_>]) -> Option<FailureTrend> {
     let outcomes = Vec::from_iter(runs.iter().map(|run| (run.outcome, run.passed)));
     let (run_indices, marks): (Vec<usize>, Vec<Mark>) = marks(&outcomes).into_iter().unzip();

@@ -1,8 +1,8 @@
-//! Finds out what differs between the targets of one or several runs, and which labels explain it.
+//! Compares test results across the targets (configurations under test) of one or more runs, and finds the target
+//! labels, such as `cni=cilium`, that explain the differences.
 //!
-//! [`compare()`] turns plain [`input`] into a [`Comparison`], which [`show`] writes as text, Markdown,
-//! JSON, or an HTML page. [`multibeam_reader::comparable`] makes the input from the runs that the reader
-//! gives.
+//! [`compare()`] turns plain [`input`] into a [`Comparison`], which [`show`] renders as text, Markdown, JSON, or HTML.
+//! [`multibeam_reader::comparable`] converts the reader crate's runs into that input.
 //!
 //! This crate does not open files, and uses neither clocks nor randomness: the same outcomes give the same
 //! bytes, in whatever order they come.

@@ -1,4 +1,4 @@
-//! Removes what differs from run to run from messages, so that the same failure has the same message.
+//! Normalizes failure messages by masking the parts that vary between runs, so that equal failures compare equal.
 
 use std::borrow::Cow;
 use std::net::Ipv6Addr;
@@ -10,7 +10,8 @@ use regex::{Captures, Regex};
 /// How many bytes of a message are compared. What follows is usually a dump of objects.
 const MAX_BYTES: usize = 8 << 10;
 
-/// What is replaced, the most specific first. [`PLACEHOLDERS`] has the replacements for all groups except `colons`.
+/// Matches the parts to mask, the most specific first. [`PLACEHOLDERS`] has the replacements for all groups except
+/// `colons`.
 ///
 /// Generated suffixes have the letters of Kubernetes' `rand.String` (apimachinery, `util/rand`), which
 /// leaves out vowels and characters that look like them. Deployments add a hash of 8 to 10 such letters
@@ -36,7 +37,7 @@ static VARIABLE_PARTS: LazyLock<Regex> = LazyLock::new(|| {
     .expect("the pattern is a constant, and a test compiles it")
 });
 
-/// The replacements for the groups of [`VARIABLE_PARTS`].
+/// The replacements for the capture groups of [`VARIABLE_PARTS`].
 const PLACEHOLDERS: [(&str, &str); 8] = [
     ("time", "<time>"),
     ("uuid", "<uuid>"),
@@ -64,7 +65,7 @@ pub fn normalise(message: &str) -> String {
     replaced.trim().to_owned()
 }
 
-/// Replaces a text with colons, which can be an IPv6 address, a line and column, or part of a name.
+/// Masks text with colons, which can be an IPv6 address, a line and column, or part of a name.
 fn mask_colon_separated(text: &str) -> String {
     let bare = text.trim_end_matches(':');
     // "::" and "a::b" are also valid addresses, but usually something else.

@@ -1,4 +1,4 @@
-//! Writes a comparison, for people and for programs.
+//! Renders a comparison as text, Markdown, HTML, or JSON.
 
 #[doc(hidden)]
 pub mod gaps;
@@ -24,7 +24,7 @@ pub fn json(comparison: &Comparison) -> String {
     serde_json::to_string_pretty(comparison).expect("all keys are text") + "\n"
 }
 
-/// A document as JSON, with the keys of what did not run after its own.
+/// Serializes a document as JSON, and appends the fields of `gaps`: the specs that did not run.
 ///
 /// # Panics
 /// If a map of the document has keys that are not text.

@@ -1,9 +1,9 @@
-//! Which tests a release of Kubernetes requires.
+//! A [`Catalog`] is the list of conformance tests that a Kubernetes release requires.
 //!
-//! Kubernetes has the list in `test/conformance/testdata/conformance.yaml`, and `e2e.test
-//! --list-conformance-tests` prints the one that it was built with. The lists of v1.15 to v1.37 are built in:
-//! text and release of each test, from that file on each release branch. Patch releases can drop tests.
-//! [`Lists`] adds those of newer releases.
+//! Kubernetes has the list in `test/conformance/testdata/conformance.yaml`, and `e2e.test --list-conformance-tests`
+//! prints the list that it was built with. A test is identified by its *text*, the full name of its spec. The lists of
+//! v1.15 to v1.37 are built in, copied from each release branch. Patch releases can drop tests. [`Lists`] adds the
+//! lists of newer releases.
 
 mod age;
 mod built_in;
@@ -36,9 +36,9 @@ pub struct Catalog {
     /// Where the list comes from.
     pub origin: Origin,
     tests: BTreeMap<String, Test>,
-    /// Texts of tests that only some patch releases require, with the first release that does not.
+    /// Maps the text of each test that a patch release dropped to that patch release.
     dropped: BTreeMap<String, Release>,
-    /// By the text of their test.
+    /// Test descriptions, keyed by test text.
     descriptions: BTreeMap<String, String>,
 }
 
@@ -54,8 +54,8 @@ pub enum Origin {
 }
 
 impl Catalog {
-    /// The built-in list of a release; `None` if there is none. Without a patch release, it has the tests
-    /// of all patch releases (see [`Self::dropped_by`]).
+    /// The built-in list of a release; `None` if there is none. If `release` has no patch number, the list includes
+    /// tests that later patch releases dropped (see [`Self::dropped_by`]).
     #[must_use]
     pub fn built_in(release: impl Into<Release>) -> Option<Self> {
         let release = release.into();
@@ -94,24 +94,23 @@ impl Catalog {
         Self { origin, tests, dropped: BTreeMap::new(), descriptions: BTreeMap::new() }
     }
 
-    /// Whether a suite binary has printed it.
+    /// Whether the list was printed by a suite binary.
     pub(crate) fn is_from_binary(&self) -> bool {
         matches!(self.origin, Origin::Binary(_))
     }
 
-    /// All tests, by text.
+    /// All tests, sorted by text.
     pub fn tests(&self) -> impl Iterator<Item = &Test> {
         self.tests.values()
     }
 
-    /// What a test demands of a cluster; empty if the list does not say it, like the built-in ones.
+    /// The description of a test. Empty if the list has none, as in the built-in lists.
     #[must_use]
     pub fn description(&self, test: &Test) -> &str {
         self.descriptions.get(&test.text).map_or("", String::as_str)
     }
 
-    /// The first patch release that does not require a test any more, if this is the list of all patch
-    /// releases.
+    /// The patch release that dropped a test. Only known for a built-in list that was requested without a patch number.
     #[must_use]
     pub fn dropped_by(&self, test: &Test) -> Option<Release> {
         self.dropped.get(&test.text).copied()

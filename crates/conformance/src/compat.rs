@@ -1,4 +1,4 @@
-//! What earlier releases offered, in terms of what has replaced it.
+//! Backward-compatible wrappers for the API of earlier releases.
 
 mod methods;
 
@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use crate::catalog::Lists;
 
 impl Lists {
-    /// The file in which to keep the list that a suite of this version prints. `None` if it is built in or kept
-    /// already, or if the version is not exactly a release: a vendor's build may have other tests.
+    /// The cache path for the test list that a suite of this version prints. `None` if the list is built in or already
+    /// cached, or if the version is not exactly a release: a vendor's build may have other tests.
     #[must_use]
     pub fn place_for(&self, version: &str) -> Option<PathBuf> {
         self.cache_entry(version, false)

@@ -1,4 +1,4 @@
-//! What was found in a place: the files of a submission, or the results of a run.
+//! The input of a verification: the parsed files of one directory, which holds a CNCF submission or a run's results.
 
 use std::path::PathBuf;
 
@@ -8,7 +8,7 @@ use crate::junit::{Case, Junit, JunitError};
 use crate::log::{Log, LogError};
 use crate::product::{Product, ProductError};
 
-/// Whether a place claims to be a complete submission.
+/// Whether a directory is a complete submission or only test results.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EvidenceKind {
     /// A directory `vX.Y/PRODUCT`, or one with the files that only a submission has.
@@ -17,10 +17,10 @@ pub enum EvidenceKind {
     Results,
 }
 
-/// What kind of file it is.
+/// The type of a directory entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
-    /// A file.
+    /// A regular file.
     File,
     /// A symbolic link, which is not followed.
     Link,
@@ -28,37 +28,36 @@ pub enum FileKind {
     Special,
 }
 
-/// A file in a place.
+/// An entry in the file listing of an [`Evidence`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListedFile {
-    /// Its path, relative to the place.
+    /// The path, relative to [`Evidence::place`].
     pub name: String,
-    /// What kind of file it is.
+    /// The file type.
     pub kind: FileKind,
     /// Its size in bytes.
     pub size: u64,
 }
 
-/// The parts of README.md that the rules need.
+/// The parts of README.md that the verification rules need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Readme {
     /// Its text; bytes that are not UTF-8 are replaced.
     pub text: String,
 }
 
-/// Everything in a place.
+/// The files of one submission or results directory, parsed for verification.
 #[derive(Debug)]
 pub struct Evidence {
-    /// The place, as the user named it.
+    /// The path of the directory, as the user wrote it.
     pub place: String,
-    /// Its real path, so that a place that is given twice is found only once. Empty for files that were named
-    /// one by one.
+    /// Detects a directory that is given twice. Empty for files that were named individually.
     pub(crate) canonical_path: PathBuf,
-    /// What it claims to be.
+    /// Whether the directory is a submission or only results.
     pub kind: EvidenceKind,
     /// Release and product, if the directory is called `vX.Y/PRODUCT`.
     pub folder: Option<(Minor, String)>,
-    /// All files in it, including those in subdirectories.
+    /// All files in the directory and its subdirectories.
     pub files: Vec<ListedFile>,
     /// junit_01.xml, with its actual name.
     pub junit: Option<(String, Result<Junit, JunitError>)>,
@@ -75,7 +74,7 @@ pub struct Evidence {
 }
 
 impl Evidence {
-    /// A place without files.
+    /// Empty evidence for a directory.
     pub(crate) fn new(directory: String) -> Self {
         Self {
             place: directory,
@@ -92,7 +91,7 @@ impl Evidence {
         }
     }
 
-    /// The path of a file in the place, as the user would write it.
+    /// The path of a file in the directory, as the user would write it.
     #[must_use]
     pub fn path(&self, name: &str) -> String {
         match self.place.as_str() {
@@ -124,8 +123,8 @@ impl Evidence {
         self.log.as_ref().and_then(|(name, log)| Some((name.as_str(), log.as_ref().ok()?)))
     }
 
-    /// The required tests according to the suite that ran, if they could be read. Those in a submission are
-    /// ignored, because the people who submit it could have changed them.
+    /// The required tests according to the suite that ran, if they could be read. A list inside a submission is
+    /// ignored, because the submitter could have changed it.
     #[must_use]
     pub fn parsed_required_tests(&self) -> Option<&Catalog> {
         let (_, required) =

@@ -1,4 +1,5 @@
-//! Accepts exactly the values that Go's standard library accepts, because the CNCF's bot is written in Go.
+//! Validators that accept exactly the e-mail addresses, numbers, and URLs that Go's standard library accepts, because
+//! the CNCF's conformance bot is written in Go.
 //!
 //! The code follows the RFCs and Go's documentation. Tests compare it with the answers of Go 1.26 in
 //! `answers.tsv`.

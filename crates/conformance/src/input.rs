@@ -1,9 +1,9 @@
-//! Reads evidence from directories, archives, and single files, once and as streams.
+//! Reads conformance results from directories, archives, and single files, in one streaming pass.
 //!
-//! A place is any directory, on disk or in an archive, with a JUnit file, an `e2e.log`, or a PRODUCT.yaml.
-//! So submissions, directories with several submissions, the results of a run, and Sonobuoy tarballs
-//! (`plugins/e2e/results/global/`) are all read in the same way. Nothing is written, and no link is
-//! followed. An archive is refused as a whole if it has a path that leads out of it, a link, or a device.
+//! Each directory, on disk or in an archive, with a JUnit file, an `e2e.log`, or a PRODUCT.yaml becomes one
+//! [`Evidence`]. So submissions, trees of submissions, run results, and Sonobuoy tarballs
+//! (`plugins/e2e/results/global/`) are all read in the same way. Nothing is written, and no link is followed. An
+//! archive is rejected as a whole if it contains a link, a device, or a path that escapes it.
 
 mod archive;
 mod collector;
@@ -20,8 +20,8 @@ pub use error::{EntryFault, InputError};
 use crate::evidence::Evidence;
 use collector::{EvidenceCollector, JunitMode};
 
-/// Reads all paths, and returns the evidence for each place, in the order of the paths. Single files in the
-/// same directory are one place. If several paths lead to the same place, it is returned only for the first.
+/// Reads all paths, and returns the evidence for each results directory, in the order of the paths. Single files in the
+/// same directory are combined. A directory that several paths lead to is returned only for the first.
 ///
 /// # Errors
 /// If a path cannot be read, is of an unknown kind, or has nothing to verify.
@@ -29,8 +29,8 @@ pub fn collect(paths: &[PathBuf]) -> Result<Vec<Evidence>, InputError> {
     read(paths, JunitMode::Strict)
 }
 
-/// Reads results that are to be shown, and not verified: all JUnit files of each place, also those of a shape
-/// that the bot refuses. The crate `multibeam-reader` knows more dialects and formats, and is what commands use.
+/// Reads results for display rather than verification: all JUnit files of each directory, including those that the
+/// CNCF's bot rejects. Multibeam's commands use `multibeam-reader` instead, which supports more formats.
 ///
 /// # Errors
 /// As [`collect`].
@@ -77,8 +77,8 @@ fn read(paths: &[PathBuf], mode: JunitMode) -> Result<Vec<Evidence>, InputError>
     Ok(all_evidence)
 }
 
-/// Reads a tar archive, plain or compressed, from a stream; `display_path` is its name in messages. Returns `None`
-/// if it does not begin like an archive.
+/// Reads a tar archive, plain or compressed, from a stream; `display_path` names it in messages. Returns `None` if the
+/// stream is not an archive.
 ///
 /// # Errors
 /// If it is damaged, refused, or has nothing to verify.
@@ -86,8 +86,8 @@ pub fn archive(input: impl Read, display_path: &str) -> Result<Option<Vec<Eviden
     archive::read(input, display_path, JunitMode::Strict)
 }
 
-/// Calls `visit_file` with the path and the content of every file in a tar archive, with the same limits and refusals as
-/// [`archive`]. Returns false if the stream does not begin like an archive.
+/// Calls `visit_file` with the path and content of every file in a tar archive, with the same limits and checks as
+/// [`archive`]. Returns false if the stream is not an archive.
 ///
 /// # Errors
 /// If it is damaged or refused.
@@ -105,7 +105,7 @@ pub fn archive_files(
     })
 }
 
-/// Reads files that were named one by one.
+/// Reads files that the user named individually.
 fn read_single_files(
     parent: &Path,
     files: &[&PathBuf],

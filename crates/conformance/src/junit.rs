@@ -1,8 +1,8 @@
-//! Reads JUnit files as streams, in the same way as the CNCF's bot, with a line number for each case.
+//! Reads JUnit files as streams, in the same way as the CNCF's conformance bot, with a line number for each case.
 //!
-//! The bot uses Go's `encoding/xml`. This reader refuses exactly what that refuses: text that is not XML, a
-//! root other than `<testsuites>`, and counters and times of a suite that are not numbers. Only cases
-//! directly below a suite count, and only suites directly below the root.
+//! The bot uses Go's `encoding/xml`. This reader rejects exactly the same input: text that is not XML, a root other
+//! than `<testsuites>`, and non-numeric counters or times of a suite. Only cases directly below a suite count, and only
+//! suites directly below the root.
 
 mod case_text;
 mod elements;
@@ -31,7 +31,7 @@ use crate::limits::{MAX_CASES, MAX_MESSAGE_BYTES};
 /// How a case ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CaseState {
-    /// It has none of the elements below.
+    /// It has no `<failure>`, `<error>`, or `<skipped>`.
     Passed,
     /// It has a `<failure>`.
     Failed,
@@ -43,12 +43,12 @@ pub enum CaseState {
     Pending,
 }
 
-/// A case.
+/// A `<testcase>` element.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
     /// The `name`, with its entities replaced.
     pub name: String,
-    /// The `classname`, or else the name of its suite. Only a tolerant reader fills it in.
+    /// The `classname`, or else the name of its suite. Empty unless read with [`JunitReader::tolerant`].
     pub class: String,
     /// The line of its tag, from 1.
     pub line: u64,
@@ -58,16 +58,16 @@ pub struct Case {
     pub time: String,
     /// The `message` of its failure or error, shortened if it is long; empty if there is none.
     pub message: String,
-    /// The texts within it, if it failed and has any.
+    /// The failure text and output of the case, if it failed and has any.
     pub printed: Option<Box<FailedCaseText>>,
 }
 
-/// The counters of a header. Those that are missing, or are not numbers, are `None`.
+/// The attributes of a `<testsuites>` or `<testsuite>` tag. Missing or non-numeric counters are `None`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Header {
     /// The line of its tag, from 1.
     pub line: u64,
-    /// When the suite began, in seconds since 1970: its `timestamp`, read as UTC.
+    /// The suite's start time in Unix seconds: its `timestamp`, read as UTC.
     pub begun: Option<i64>,
     /// The number of cases.
     pub tests: Option<u64>,
@@ -86,7 +86,7 @@ pub struct Header {
 pub enum Item {
     /// The root.
     Root(Header),
-    /// The beginning of a suite.
+    /// The start of a suite.
     Suite(Header),
     /// A property of the suite, such as `SkipStrings`.
     Property {
@@ -108,9 +108,9 @@ pub struct JunitReader<R> {
     open_elements: Vec<Element>,
     case: Option<Case>,
     case_count: u64,
-    /// Whether a suite may be the root, or lie in another one.
+    /// Whether a suite may be the root, or be nested in another suite.
     is_tolerant: bool,
-    /// The name of the suite that began last.
+    /// The name of the most recently opened suite.
     suite_name: String,
 }
 
@@ -140,7 +140,7 @@ impl<R: Read> JunitReader<R> {
         }
     }
 
-    /// A reader for files that the CNCF's bot never sees: a suite may also be the root, or lie in another suite.
+    /// A reader for files that the CNCF's bot never sees: a suite may also be the root, or be nested in another suite.
     pub fn tolerant(input: R) -> Self {
         Self { is_tolerant: true, ..Self::new(input) }
     }
@@ -188,7 +188,7 @@ impl<R: Read> JunitReader<R> {
         Ok(Item::Case(case))
     }
 
-    /// Refuses UTF-16, because "not XML" would not tell what is wrong with the file.
+    /// Rejects UTF-16 with a specific error, because "not XML" would not explain what is wrong with the file.
     fn reject_utf16(&mut self) -> Result<(), JunitError> {
         let encoding = match self.xml.lookahead()? {
             [0xff, 0xfe, ..] | [b'<', 0, ..] => "UTF-16 (little endian)",
@@ -198,7 +198,7 @@ impl<R: Read> JunitReader<R> {
         Err(JunitError::Encoding { line: 1, encoding: encoding.to_owned() })
     }
 
-    /// Handles the element that has just begun.
+    /// Handles the start tag that was just read.
     fn handle_start_tag(&mut self) -> Result<Option<Item>, JunitError> {
         let tag = &self.xml.tag;
         let line = tag.line;
@@ -294,8 +294,8 @@ impl Case {
 // === impl CaseState ===
 
 impl CaseState {
-    /// The state after an element within the case. As for the bot, `<skipped>` has priority over all
-    /// others, and `<failure>` over `<error>`.
+    /// The state after reading a child element of the case. As in the bot, `<skipped>` has the highest priority, then
+    /// `<failure>`, then `<error>`.
     fn after_child(self, element: &str, message: &str) -> Self {
         match (self, element) {
             (Self::Skipped | Self::Pending, _) => self,

@@ -1,13 +1,12 @@
-//! Which tests a release of Kubernetes requires, and whether results, on disk or in an archive, prove that
-//! they passed.
+//! Lists the conformance tests that each Kubernetes release requires, and verifies that results, on disk or in an
+//! archive, prove that they passed.
 //!
-//! A verification has three steps. [`input::collect`] reads directories, archives, and single files as
-//! streams into an [`Evidence`] for each place. [`verify()`] checks each of them against the [`rules`] and
-//! the required tests of a [`catalog`]. [`report`] prints the results, for people and for programs.
+//! A verification has three steps. [`input::collect`] streams directories, archives, and single files into one
+//! [`Evidence`] per directory of results. [`verify()`] checks the evidence against the [`rules`] and the required tests
+//! of a [`catalog`]. [`report`] prints the findings as text or in machine-readable formats.
 //!
-//! This crate only reads files. It never writes them, starts programs, or opens sockets: callers start
-//! suite binaries and ask web servers, and pass the answers on. Anything that is read may be hostile;
-//! [`limits`] says how much of it is accepted.
+//! This crate only reads files. It never writes them, starts processes, or opens sockets: callers run suite binaries
+//! and make HTTP requests, and pass in the responses. All input is untrusted, and bounded by [`limits`].
 
 pub mod catalog;
 mod compat;

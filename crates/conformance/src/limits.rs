@@ -1,4 +1,4 @@
-//! How much of a file is accepted, because it may be hostile. Real submissions stay far below all of these.
+//! Upper limits for untrusted input. Real conformance submissions stay far below all of them.
 
 pub use crate::compat::limits_names::*;
 
@@ -23,7 +23,7 @@ pub const MAX_FAILURE_TEXT_BYTES: usize = 16 << 10;
 /// Bytes that are kept of the log of a failed case.
 pub const MAX_OUTPUT_TEXT_BYTES: usize = 128 << 10;
 
-/// Bytes that are kept of all these texts in a file.
+/// Total bytes that are kept of the failure texts and logs in one JUnit file.
 pub const MAX_TOTAL_TEXT_BYTES: usize = 8 << 20;
 
 /// Suites of a JUnit file, and kept properties of each of them.
@@ -53,8 +53,7 @@ pub const TREE_DEPTH: usize = 24;
 /// Bytes of an archive after decompression.
 pub const MAX_ARCHIVE_BYTES: u64 = 8 << 30;
 
-/// Decompressed bytes for each compressed byte of an archive, once there are more than [`RATIO_EXEMPT_BYTES`] of
-/// them. Logs reach about 30.
+/// The compression ratio of an archive, once more than [`RATIO_EXEMPT_BYTES`] are decompressed. Logs reach about 30.
 pub const MAX_COMPRESSION_RATIO: u64 = 250;
 
 /// Decompressed bytes up to which the ratio is not checked.

@@ -1,8 +1,8 @@
-//! Reads `e2e.log` as a stream: the specs that it names, the versions that it prints, and how it ends.
+//! Parses `e2e.log` as a stream, and extracts its spec names, component versions, and final summary.
 //!
-//! Ginkgo 2 prints the full text of a spec at the beginning of a line: before the spec in the live log of a
-//! single process, and after it in the log of several processes. Additions by other programs are removed
-//! first: colours, a carriage return, and the time that log collectors write before a line.
+//! Ginkgo 2 prints the full text of a spec at the start of a line: before the spec in the live log of a single process,
+//! and after it in the log of several processes. Colour codes, carriage returns, and the timestamps that log collectors
+//! prepend are removed first.
 
 mod line;
 mod summary;
@@ -34,7 +34,7 @@ const FAILED_NODE_MARKERS: [NodeType; 8] = [
     NodeType::CleanupAfterEach,
 ];
 
-/// How the heading of a failed spec begins.
+/// The states in the heading of a failed spec, after `• [`.
 const FAILURE_HEADINGS: [&str; 5] =
     ["FAILED]", "PANICKED]", "TIMEDOUT]", "INTERRUPTED]", "ABORTED]"];
 
@@ -55,7 +55,7 @@ pub enum LogError {
     Read(#[source] io::Error),
 }
 
-/// What a version in the log belongs to.
+/// A component whose version the log prints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Component {
     /// `kube-apiserver version:`
@@ -67,7 +67,7 @@ pub enum Component {
 /// A version that the log prints.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VersionLine {
-    /// What has this version.
+    /// The component that has this version.
     pub component: Component,
     /// The version, such as `v1.36.2`.
     pub version: String,
@@ -75,16 +75,16 @@ pub struct VersionLine {
     pub line: u64,
 }
 
-/// A spec that a log names.
+/// The appearance of a spec in a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mention {
-    /// The first line that names it, from 1.
+    /// The first line that names the spec, from 1.
     pub line: u64,
-    /// How it ended, if a line says that it did not pass.
+    /// The spec's outcome, if the log says that it did not pass.
     pub outcome: Option<LoggedOutcome>,
 }
 
-/// What the line before a spec's text says about it.
+/// A spec's outcome, according to the heading line before its text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LoggedOutcome {
     /// It failed in any way: by a failure, a panic, a timeout, an interrupt, or an abort.
@@ -93,7 +93,7 @@ pub enum LoggedOutcome {
     DidNotRun,
 }
 
-/// The parts of a log that the rules need.
+/// The parts of a log that the verification rules need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Log {
     /// How many lines it has.
@@ -146,7 +146,7 @@ struct LogScanner {
     version_finder: Finder<'static>,
     /// A summary whose counts are on the next line.
     pending_summary: Option<Summary>,
-    /// What the previous line says about the spec on this line.
+    /// The outcome from the previous line's heading, which applies to the spec on this line.
     heading_outcome: Option<LoggedOutcome>,
 }
 
@@ -176,7 +176,7 @@ impl LogScanner {
                 }
                 self.scan_summary(number, text);
             }
-            // The first byte of "•" and "↺", which begin the heading of a spec.
+            // The first byte of "•" and "↺", which start the heading of a spec.
             Some(0xe2) => self.scan_heading(number, text),
             _ => {}
         }
@@ -191,8 +191,8 @@ impl LogScanner {
     }
 
     fn is_spec(&self, text: &[u8]) -> bool {
-        // A failed spec has the type of its failed node before that node's text. Without containers, that
-        // is the beginning of the line.
+        // Ginkgo inserts the type of the failed node, such as `[It]`, into a failed spec's text. If the spec has no
+        // containers, the marker starts the line.
         let unmarked = text.strip_prefix(b"[It] ").unwrap_or(text);
         unmarked.starts_with(SIG_PREFIX.as_bytes())
             || self.conformance_tag_finder.find(text).is_some()
@@ -211,7 +211,7 @@ impl LogScanner {
     }
 
     fn scan_summary(&mut self, number: u64, text: &[u8]) {
-        // Nearly all lines of a log end here.
+        // Fast path: almost no line is a summary.
         if !(text.starts_with(b"SUCCESS! -") || text.starts_with(b"FAIL! -")) {
             return;
         }

@@ -1,4 +1,4 @@
-//! PRODUCT.yaml: a flat mapping of strings.
+//! Parses and validates the PRODUCT.yaml of a conformance submission, a flat mapping of strings, like the CNCF's bot.
 
 use std::collections::BTreeSet;
 
@@ -110,8 +110,8 @@ impl Product {
         Ok(product)
     }
 
-    /// Adds fields. Mappings after `<<` are merged into this one. In a list of them the first has priority,
-    /// so it is added last.
+    /// Adds fields, and expands YAML merge keys (`<<`). If several mappings are merged, the first has priority, so it
+    /// is added last.
     fn add_fields(&mut self, pairs: Vec<(Node, Node)>) -> Result<(), ProductError> {
         for (key, value) in pairs {
             let line = key.line;
@@ -143,8 +143,8 @@ impl Product {
         Ok(())
     }
 
-    /// Whether this is the product file from which `multibeam bundle` makes a PRODUCT.yaml. Their names differ only by
-    /// case.
+    /// Whether this is Multibeam's `product.yaml`, from which `multibeam bundle` generates a PRODUCT.yaml. The two file
+    /// names differ only by case.
     #[must_use]
     pub fn is_product_file(&self) -> bool {
         self.text("apiVersion").is_some_and(|version| version.starts_with("multibeam.dev/"))
@@ -156,7 +156,7 @@ impl Product {
         self.fields.iter().rev().find(|field| field.name == name)
     }
 
-    /// The fields that count. If a name occurs several times, this is the last one.
+    /// The effective fields: if a name occurs several times, only its last field.
     #[must_use]
     pub fn effective_fields(&self) -> Vec<&Field> {
         let mut names = BTreeSet::new();
@@ -205,22 +205,22 @@ impl FieldValue {
     }
 }
 
-/// Whether the bot accepts a text as a URL, as it demands for the fields that end with `_url`. The scheme
-/// can be any, and an absolute path is accepted as well.
+/// Whether the bot accepts a text as a URL, which it requires for fields that end in `_url`. It accepts any scheme, and
+/// also an absolute path.
 #[must_use]
 pub fn is_url(text: &str) -> bool {
     go::is_request_uri(text)
 }
 
-/// Whether a URL names a server. A link that people can open does.
+/// Whether a URL has a host, without which a browser cannot open it.
 #[must_use]
 pub fn has_host(url: &str) -> bool {
     let rest = go::url_scheme(url).and_then(|scheme| url[scheme.len()..].strip_prefix("://"));
     rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with(['/', '?', '#', ':']))
 }
 
-/// The scheme of a URL, in lower case, if it is not that of a web page. The bot accepts all schemes, but only
-/// asks HTTP servers.
+/// The scheme of a URL, in lower case, unless it is HTTP or HTTPS. The bot accepts all schemes, but only sends HTTP
+/// requests.
 #[must_use]
 pub fn non_http_scheme(url: &str) -> Option<String> {
     let scheme = go::url_scheme(url)?.to_ascii_lowercase();
@@ -233,8 +233,8 @@ pub fn is_email(text: &str) -> bool {
     go::is_email_address(text)
 }
 
-/// The file extension in the URL of a logo, in lower case, if it is not that of a vector graphic. A URL
-/// without an extension can lead to anything.
+/// The file extension in a logo's URL, in lower case, unless it is that of a vector graphic. `None` for a URL without
+/// an extension, whose format is unknown.
 #[must_use]
 pub fn non_vector_extension(url: &str) -> Option<String> {
     let scheme = go::url_scheme(url)?;

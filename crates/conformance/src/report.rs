@@ -1,4 +1,4 @@
-//! Prints results, for people and for programs.
+//! Prints verification results and conformance test lists, as text or in machine-readable formats.
 
 mod conformance;
 mod github;
@@ -23,14 +23,14 @@ use crate::catalog::OutdatedLists;
 use crate::rules::{Outcome, Rule, Status};
 use crate::verify::{Verdict, VerificationReport};
 
-/// How to print.
+/// The output format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// Text for people.
+    /// Human-readable text.
     Text(Paint),
     /// A JSON object with a format number.
     Json,
-    /// JUnit, with a suite for each place and a case for each rule.
+    /// JUnit, with a suite for each verified directory and a case for each rule.
     Junit,
     /// SARIF 2.1.0, which code hosts show beside the lines of a file.
     Sarif,
@@ -38,7 +38,7 @@ pub enum Format {
     Github,
 }
 
-/// Prints the results for some places.
+/// Prints the verification results.
 ///
 /// # Errors
 /// If the output cannot be written.
@@ -73,18 +73,18 @@ pub fn outdated_text(
     }
 }
 
-/// The worst verdict; [`Verdict::CouldNotTell`] without any places.
+/// The worst verdict; [`Verdict::CouldNotTell`] if there are no results.
 #[must_use]
 pub fn verdict(verifications: &[VerificationReport]) -> Verdict {
     verifications.iter().map(|report| report.verdict).max().unwrap_or(Verdict::CouldNotTell)
 }
 
-/// What the built-in lists lack, if a verdict depends on them.
+/// The warning that the built-in test lists are outdated, if any verdict depends on them.
 fn outdated_warning(verifications: &[VerificationReport]) -> Option<&OutdatedLists> {
     verifications.iter().find_map(|report| report.outdated.as_ref())
 }
 
-/// The rules that were not checked, grouped by the reason, in the order of the table.
+/// The rules that were not checked, grouped by reason, in the order of `outcomes`.
 fn unchecked_rules_by_reason(outcomes: &[Outcome]) -> Vec<(&str, Vec<Rule>)> {
     let mut order = Vec::new();
     let mut by_reason: BTreeMap<&str, Vec<Rule>> = BTreeMap::new();

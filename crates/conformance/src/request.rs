@@ -1,4 +1,4 @@
-//! What a caller says about the results that it wants verified: their release, pull request, and links.
+//! The options of a conformance verification: the claimed release, the pull request, and the results of link checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,10 +8,11 @@ use serde::Serialize;
 use crate::catalog::Catalog;
 use crate::{Minor, Release};
 
-/// What to check the evidence against.
+/// The requirements and context that evidence is checked against.
 #[derive(Debug, Clone, Default)]
 pub struct Request {
-    /// The release that is claimed. By default, that of the directory, or else that of the suite in the log.
+    /// The release that the results are claimed for. Defaults to the release in the directory name, or else to the
+    /// suite version in the log.
     pub version: Option<Release>,
     /// The newest release, if it is known. By default, the newest one that [`crate::catalog::Lists`] knows of.
     pub latest: Option<Minor>,
@@ -19,18 +20,18 @@ pub struct Request {
     pub qualifying: BTreeSet<Minor>,
     /// The current date, which shows whether the built-in lists are outdated.
     pub today: Option<Date>,
-    /// The list of required tests. By default, the known list of the release, or else the one beside the results. A list
-    /// from a suite binary counts only if that of the release is not known.
+    /// The list of required tests. Defaults to the release's built-in or cached list, or else to the list beside the
+    /// results. A list from a suite binary is used only if the release's list is unknown.
     pub catalog: Option<Catalog>,
-    /// What is known about the pull request.
+    /// The pull request of the submission.
     pub pull_request: PullRequest,
-    /// The answers of web servers; `None` if they were not asked.
+    /// The results of link checks; `None` if links were not checked.
     pub online: Option<LinkResponses>,
-    /// Whether warnings count as well.
+    /// Whether warnings also fail the verification.
     pub strict: bool,
 }
 
-/// What is known about a pull request. What is unknown is not checked.
+/// The details of a submission's pull request. Fields that are `None` are not checked.
 #[derive(Debug, Clone, Default)]
 pub struct PullRequest {
     /// Its title.
@@ -41,14 +42,14 @@ pub struct PullRequest {
     pub commits: Option<u32>,
 }
 
-/// The answers of web servers to HEAD requests.
+/// The responses to HEAD requests for a submission's links.
 #[derive(Debug, Clone, Default)]
 pub struct LinkResponses {
-    /// The answers, by URL.
+    /// The responses, by URL.
     pub answers: BTreeMap<String, UrlAnswer>,
 }
 
-/// The answer of a web server.
+/// The result of a HEAD request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UrlAnswer {
     /// The content type of the page, after all redirects. It may be empty.
@@ -57,7 +58,7 @@ pub enum UrlAnswer {
     Refused {
         /// The content type of the error page. It may be empty.
         kind: String,
-        /// What the server says.
+        /// A description of the error response.
         why: String,
     },
     /// There was no answer, for this reason.
@@ -69,7 +70,7 @@ pub enum UrlAnswer {
 pub struct Claim {
     /// The release.
     pub minor: Minor,
-    /// Where it comes from.
+    /// How the release was determined.
     pub by: ClaimSource,
 }
 

@@ -1,9 +1,8 @@
-//! The rules, with a file for each group of them.
+//! The rules that conformance results and submissions are verified against, with one module per group.
 //!
-//! Each rule says who demands it ([`Origin`]) and how serious it is ([`Level`]). Errors are what the CNCF's
-//! bot or the written instructions reject. If submissions with a mistake have been accepted, it is only a
-//! warning, whatever the instructions say. Each cause is reported once: a rule does not repeat what another
-//! one has found.
+//! Each rule has a source ([`Origin`]) and a severity ([`Level`]). A violation is an error if the CNCF's bot or its
+//! written instructions reject it. It is only a warning if submissions with that violation have been accepted, whatever
+//! the instructions say. Each cause is reported by only one rule.
 
 mod context;
 mod evidence;

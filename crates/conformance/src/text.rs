@@ -1,4 +1,4 @@
-//! Text files as editors save them.
+//! Decodes text files in the encodings that editors use: UTF-8 and UTF-16.
 
 use std::borrow::Cow;
 

@@ -1,4 +1,4 @@
-//! Checks the results in one place, such as a directory, against the rules for conformance, and gives a verdict.
+//! Checks one submission or set of results against the conformance rules, and computes a verdict.
 
 use std::fmt;
 
@@ -15,18 +15,18 @@ use crate::{Minor, Release};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Verdict {
-    /// No rule that counts is broken.
+    /// There are no errors and, in strict mode, no warnings.
     Verified,
     /// Some information is missing, and no rule that could be checked is broken.
     CouldNotTell,
-    /// At least one rule that counts is broken.
+    /// There is an error or, in strict mode, a warning.
     NotVerified,
 }
 
-/// A place that was checked against the rules.
+/// The result of verifying one submission or set of results.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerificationReport {
-    /// The place, as the user named it.
+    /// The path of the verified directory, as the user wrote it.
     pub place: String,
     /// Whether it is a submission.
     pub submission: bool,
@@ -43,22 +43,22 @@ pub struct VerificationReport {
     /// How many required tests passed, or how many conformance tests if the required ones are unknown. `None` without a
     /// JUnit file that can be read.
     pub passed: Option<usize>,
-    /// Whether warnings counted.
+    /// Whether warnings were treated as errors.
     pub strict: bool,
     /// An outcome for each rule.
     pub outcomes: Vec<Outcome>,
-    /// The verdict that follows from them.
+    /// The overall verdict.
     pub verdict: Verdict,
 }
 
-/// Checks a place against all rules, with the built-in lists.
+/// Checks evidence against all rules, with the built-in lists of required tests.
 #[must_use]
 pub fn verify(evidence: &Evidence, request: &Request) -> VerificationReport {
     verify_with(evidence, request, &Lists::default())
 }
 
-/// Checks a place against all rules. `lists` tell what the request and the place do not: the required tests, and
-/// the newest release.
+/// Checks evidence against all rules. `lists` supplies the required tests and the newest release, unless the request
+/// sets them.
 #[must_use]
 pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> VerificationReport {
     let claim = claim(evidence, request);
@@ -74,7 +74,7 @@ pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> Ver
         product: evidence.folder.as_ref().map(|(_, product)| product.clone()),
         claim,
         origin: catalog.map(|catalog| match (&catalog.origin, release) {
-            // The patch release decides about the warning `tests-dropped`.
+            // The warning `tests-dropped` depends on the patch release.
             (Origin::BuiltIn(list_release), Some(release))
                 if *list_release == release.minor.into() =>
             {
@@ -93,7 +93,7 @@ pub fn verify_with(evidence: &Evidence, request: &Request, lists: &Lists) -> Ver
     }
 }
 
-/// The release whose list a place needs, unless the request has a list that takes its place.
+/// The release whose list of required tests the verification needs. `None` if the request supplies an overriding list.
 #[must_use]
 pub fn release_needing_list(evidence: &Evidence, request: &Request) -> Option<Release> {
     let needs_list = request.catalog.as_ref().is_none_or(Catalog::is_from_binary);
@@ -102,7 +102,7 @@ pub fn release_needing_list(evidence: &Evidence, request: &Request) -> Option<Re
         .map(|claim| with_patch_release(evidence, request, claim.minor))
 }
 
-/// The release, with the patch release of the suite in the log, or else of the request.
+/// Adds a patch number to `minor`: from the suite version in the log, or else from the request.
 fn with_patch_release(evidence: &Evidence, request: &Request, minor: Minor) -> Release {
     let logged = evidence.parsed_log().into_iter().flat_map(|(_, log)| &log.versions);
     let mut suites = logged
@@ -129,7 +129,7 @@ fn count_passed_required_tests(context: &RuleContext<'_>) -> Option<usize> {
     })
 }
 
-/// The URLs of a place whose answers belong into [`Request::online`].
+/// The URLs that the caller should request to fill in [`Request::online`].
 #[must_use]
 pub fn urls(evidence: &Evidence) -> Vec<&str> {
     evidence
@@ -137,7 +137,7 @@ pub fn urls(evidence: &Evidence) -> Vec<&str> {
         .map_or_else(Vec::new, |(_, product)| rules::product_urls(product).collect())
 }
 
-/// The release that a place is claimed for, and where that comes from; `None` if it is unknown.
+/// The release that the results are claimed for, and how it was determined; `None` if it is unknown.
 #[must_use]
 pub fn claim(evidence: &Evidence, request: &Request) -> Option<Claim> {
     let requested = request.version;
@@ -177,7 +177,7 @@ impl VerificationReport {
         of_level.map(|outcome| outcome.findings().len()).sum()
     }
 
-    /// Whether the required tests are only those of the suite's own list. Nothing then shows which tests it has dropped.
+    /// Whether the required tests come only from the suite's own list, in which case omitted tests cannot be detected.
     #[doc(hidden)]
     #[must_use]
     pub fn uses_suite_list(&self) -> bool {
@@ -189,7 +189,7 @@ impl VerificationReport {
             && self.outcomes.iter().any(is_dropped_rule_skipped)
     }
 
-    /// The list of required tests and its source, for people.
+    /// A human-readable description of where the list of required tests comes from.
     #[doc(hidden)]
     #[must_use]
     pub fn describe_list(&self) -> Option<String> {
@@ -235,7 +235,7 @@ impl VerificationReport {
         reasons
     }
 
-    /// Breaks a rule for a reason from outside the files, unless they already do.
+    /// Records a violation that the files do not show, unless the rule already has findings.
     #[doc(hidden)]
     pub fn add_violation(&mut self, rule: Rule, message: String) {
         let status = Status::Broken(vec![Finding { file: None, line: None, message }]);

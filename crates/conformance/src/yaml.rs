@@ -1,9 +1,9 @@
-//! Reads small YAML documents into a tree with line numbers, in the same way as the bot's library: by
-//! libyaml's rules, and only the first of several documents. Scalars stay text. Callers decide what they
-//! mean, and know whether YAML could take them for numbers.
+//! Parses small YAML documents into a tree with line numbers, like the library of the CNCF's bot: by libyaml's rules,
+//! and only the first of several documents. Scalars stay text, with a flag for whether YAML could resolve them to
+//! another type.
 //!
-//! `document` has another reader, which follows YAML 1.2, for the files that people write for Multibeam. Where the
-//! two read a PRODUCT.yaml differently, such as one with `%YAML 1.2` or a `\/`, the bot's way counts.
+//! Multibeam's own configuration files use the YAML 1.2 parser in `multibeam-document` instead. The two parsers differ
+//! on input such as `%YAML 1.2` or `\/`, and PRODUCT.yaml must be read as the bot reads it.
 
 mod tag;
 
@@ -21,7 +21,7 @@ pub(crate) use tag::{MERGE_KEY, fits_only_u64, is_boolean, is_non_finite, is_nul
 pub struct YamlError {
     /// Line, from 1.
     pub line: u64,
-    /// What is wrong.
+    /// A description of the error.
     pub message: String,
 }
 
@@ -36,7 +36,7 @@ pub(crate) struct Node {
 /// A value.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Value {
-    /// Text. It is `plain` without quotes and tags, so that YAML can take it for a number or another type.
+    /// Text. `plain` means that it has no quotes or tag, so YAML may resolve it to a number or another type.
     Scalar {
         text: String,
         plain: bool,
@@ -62,8 +62,7 @@ pub(crate) fn load(text: &str) -> Result<Option<Node>, YamlError> {
     }
 }
 
-/// Refuses what libyaml accepts, but its port to Go does not: a later version than 1.1, and the escape
-/// `\/`, which JSON has.
+/// Rejects two things that libyaml accepts but its Go port does not: versions later than 1.1, and JSON's escape `\/`.
 fn check_go_compatibility(event: &Event, text: &str) -> Result<(), YamlError> {
     let message = match &event.data {
         EventData::DocumentStart { version_directive: Some(version), .. }
@@ -88,9 +87,8 @@ fn check_go_compatibility(event: &Event, text: &str) -> Result<(), YamlError> {
     Err(YamlError { line: event.start_mark.line + 1, message })
 }
 
-/// Replaces commas in tags, because this parser panics at them, while Go accepts them. Where no tag can
-/// begin, a space separates the comma from text that looks like one. This does not change any value that is
-/// used.
+/// Replaces commas in tags, because `libyaml_safer` panics on them, while Go accepts them. In text that only looks like
+/// a tag, a space is inserted before the comma instead. No value that is used changes.
 fn without_commas_in_tags(text: &str) -> Cow<'_, str> {
     if !text.contains('!') {
         return Cow::Borrowed(text);

@@ -1,4 +1,4 @@
-//! Answers to the questions that people ask most. All of them are about one release, and about all of its runs or one.
+//! Common queries on the API coverage store. Each covers one Kubernetes release, and either one of its runs or all.
 
 mod changes;
 mod requests;
@@ -18,16 +18,16 @@ pub use requests::{OperationUsage, UnmatchedRequests, UsageFilter};
 pub use summary::{Counts, Part, Summary, summary};
 pub use todo::suggest_test;
 
-/// What an answer is about.
+/// The release and runs that a query covers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Scope {
     /// The release.
     pub release: Minor,
-    /// Only this run, and those whose names go on after a slash.
+    /// Restricts the query to this run, and to runs named `RUN/...`.
     pub run: Option<String>,
 }
 
-/// Logs that were added under one name.
+/// A set of audit logs that were imported under one name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Run {
     /// The name.
@@ -36,13 +36,13 @@ pub struct Run {
     pub release: Minor,
     /// How many requests the logs have.
     pub requests: u64,
-    /// When the first one arrived.
+    /// The time of the first request.
     pub begins: String,
-    /// When the last one arrived.
+    /// The time of the last request.
     pub ends: String,
 }
 
-/// An operation, and who uses it.
+/// An API operation and its test coverage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Coverage {
@@ -58,25 +58,25 @@ pub struct Coverage {
     pub category: String,
     /// The kind of its objects; empty for discovery.
     pub kind: String,
-    /// What it does with them.
+    /// Its Kubernetes action, such as `list`.
     pub action: String,
     /// Whether it belongs to a custom resource or an aggregated API.
     pub custom: bool,
-    /// The release that added it or gave it its level, or the oldest one that is known.
+    /// The first known release that has the operation at its current stability level.
     pub since: Minor,
     /// Why it needs no conformance test.
     pub not_eligible: Option<String>,
-    /// Whether it needs a conformance test only later.
+    /// Whether the operation is only temporarily exempt from needing a conformance test.
     pub pending: bool,
     /// Whether a suite uses it.
     pub tested: bool,
     /// Whether a conformance test uses it.
     pub conformance: bool,
-    /// Whether other programs use it for a test.
+    /// Whether other clients use it on behalf of a test.
     pub credited: bool,
-    /// Whether other programs use it for a conformance test.
+    /// Whether other clients use it on behalf of a conformance test.
     pub credited_conformance: bool,
-    /// How many tests use it themselves.
+    /// How many tests use it directly.
     pub tests: u64,
 }
 
@@ -115,7 +115,7 @@ impl Coverage {
     }
 }
 
-/// The operations of a release, without deprecated ones, and who uses them in its runs.
+/// Selects the non-deprecated operations of a release, with their coverage in its runs.
 const COVERAGE_SQL: &str = "
 with used as (
   select h.operation, max(a.is_test) as tested, max(a.spec != 0 and t.conformance) as conformance,
@@ -134,7 +134,7 @@ from served s join operations o on o.id = s.operation
 where s.release = ?1 and not o.deprecated order by o.path, o.id";
 
 impl Store {
-    /// The scope that a user names: by default, all runs of the newest release that has some.
+    /// Resolves a user's choice of release and run. The default is all runs of the newest release that has runs.
     ///
     /// # Errors
     /// When there is no such run, or the release has no operations.
@@ -166,7 +166,7 @@ impl Store {
         Ok(Scope { release, run: run.map(str::to_owned) })
     }
 
-    /// Whether any log is of this release.
+    /// Whether the store has an audit log for this release.
     ///
     /// # Errors
     /// When the store cannot be read.
@@ -178,7 +178,7 @@ impl Store {
     /// Checks that the store can tell which operations of a release are new.
     ///
     /// # Errors
-    /// When it knows no earlier release, or not the operations of this one.
+    /// If the store knows no earlier release, or lacks the operations of `release`.
     pub fn check_earlier(&self, release: Minor) -> Result<(), StoreError> {
         if let Some(crate::store::ReleaseFallback::Operations { .. }) = self.outdated(release)? {
             return Err(StoreError::Operations(release));
@@ -216,7 +216,7 @@ impl Store {
         Ok(rows.collect::<Result<_, _>>()?)
     }
 
-    /// The operations of a release, and who uses them. Deprecated ones do not count.
+    /// The coverage of each non-deprecated operation of a release.
     ///
     /// # Errors
     /// When the store cannot be read.

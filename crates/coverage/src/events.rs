@@ -1,8 +1,8 @@
-//! Reads audit logs: JSON lines, lists of events, and JSON over several lines, compressed by gzip or zstd or not, in
-//! UTF-8 or UTF-16; also in archives, and as providers export them.
+//! Reads Kubernetes audit logs: JSON lines, event lists, or multi-line JSON; plain, gzip, or zstd; UTF-8 or UTF-16.
+//! Also reads logs in archives, and the export formats of cloud providers.
 //!
-//! One thread reads and unpacks, others read the lines, and the caller gets what they say in the order of the file.
-//! So the memory does not depend on the size of a log.
+//! One thread reads and decompresses, other threads parse blocks of lines, and the caller receives the results in file
+//! order. Memory use does not depend on the size of a log.
 
 mod archive;
 mod blocks;
@@ -33,10 +33,10 @@ pub use record::Problem;
 
 pub use crate::compat::events_names::*;
 
-/// The most threads that parse events. More would only wait for the thread that reads.
+/// The limit on parser threads. More would only wait for the reader thread.
 const MAX_THREADS: usize = 8;
 
-/// How many blocks and answers wait for each thread.
+/// How many blocks, and how many results, can be queued for each parser thread.
 const QUEUE_CAPACITY: usize = 2;
 
 /// Converts a log to one event on each line, unless it has that form already.
@@ -59,18 +59,18 @@ fn to_json_lines(input: BoxedReader) -> io::Result<BoxedReader> {
     Ok(input)
 }
 
-/// What a thread is given.
+/// A work item for a parser thread.
 enum Work<T> {
     Unparsed(Block),
-    /// Large blocks are read at once, so that only one of them is in memory.
+    /// The reader thread parses large blocks itself, so that only one of them is in memory.
     Parsed(T),
 }
 
-/// Reads a log. Several threads call `parse` with whole lines, and with how many were left out before them because
-/// they are too long. `consume` gets the answers in the order of the file.
+/// Reads a log. Several threads call `parse` with a block of whole lines, and the number of overlong lines that were
+/// skipped before it. `consume` receives the results in file order.
 ///
 /// # Errors
-/// What `consume` fails with. The second result says whether the log itself could be read to its end.
+/// The outer error comes from `consume`. The inner error means that the log could not be read to its end.
 pub(crate) fn parse_log_in_parallel<T: Send, E>(
     input: BoxedReader,
     parse: impl Fn(&[u8], u64) -> T + Sync,
@@ -101,7 +101,7 @@ pub(crate) fn parse_log_in_parallel<T: Send, E>(
             work_senders.push(work_sender);
             result_receivers.push(result_receiver);
         }
-        // Each thread gets its blocks in turn, so the answers come in the order of the file.
+        // Blocks are distributed round-robin, so collecting the results round-robin restores the file order.
         let reader = scope.spawn(move || {
             let mut read_result = Ok(());
             for work_sender in work_senders.iter().cycle() {

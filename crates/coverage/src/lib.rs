@@ -1,12 +1,12 @@
-//! Which operations of the Kubernetes API do tests use? The audit logs of API servers say it.
+//! Measures which Kubernetes API operations tests use, from the audit logs of API servers.
 //!
-//! [`operations`] knows the operations of each release, [`matching`] finds the one of a request, and [`events`] reads
-//! logs. A [`Store`] is an SQLite database that keeps what was found, with tables and views for people who know
-//! APISnoop's. [`answers`] reads it for all who would rather not write SQL, [`page`] makes a web
-//! page of it, and [`live`] follows a test while it runs. A [`schedule`] says which specs of a run ran when.
+//! [`operations`] lists the operations of each release, [`matching`] maps a request to its operation, and [`events`]
+//! parses audit logs. A [`Store`] is an SQLite database of the results, with tables and views modelled on APISnoop's.
+//! [`answers`] has ready-made queries, [`page`] generates an HTML report, and [`live`] follows a running test. A
+//! [`schedule`] records when each spec of a run ran.
 //!
-//! Only method, path, user agent, and time of requests are stored, never a body or a query. This crate opens no
-//! socket, and no memory grows with the size of a log.
+//! Only the method, path, user agent, and time of requests are stored, never a body or a query. This crate opens no
+//! socket, and its memory use does not grow with the size of a log.
 
 pub mod answers;
 mod compat;

@@ -1,4 +1,4 @@
-//! Tells from audit events which API operations a test uses, while the test runs.
+//! Reports which API operations a running test uses, from a stream of audit events.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +8,12 @@ use crate::events::{Problem, summarize_block};
 use crate::matching::Router;
 use crate::operations::{Method, Operation, all_built_in};
 
-/// Reads audit events as they come, and tells which operations a user agent uses.
+/// Tracks the operations that one user agent uses.
 #[derive(Debug)]
 pub struct LiveCoverage {
     router: Router,
     coverage: Vec<Coverage>,
-    /// The router has these after those of `coverage`.
+    /// In the router, the indices of these operations follow those of `coverage`.
     deprecated: Vec<Operation>,
     agent: String,
     events: u64,
@@ -21,19 +21,19 @@ pub struct LiveCoverage {
     unmatched: BTreeSet<String>,
 }
 
-/// Something that was not told before.
+/// An operation or unmatched request that is seen for the first time.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CoverageUpdate {
-    /// The agent uses this operation. It says who used it before.
+    /// The agent uses this operation. The value is its coverage before this test.
     Uses(Box<Coverage>),
-    /// The agent uses this operation, which does not count.
+    /// The agent uses this deprecated operation, which does not count as coverage.
     Deprecated(String),
-    /// The agent sends this request, which belongs to no operation, and why.
+    /// A request that matches no operation, and the reason.
     Unmatched(String, &'static str),
 }
 
 impl LiveCoverage {
-    /// Watches user agents that contain a text. `coverage` is what other tests use.
+    /// Watches user agents that contain `agent`. `coverage` is the existing coverage by other tests.
     #[must_use]
     pub fn new(coverage: Vec<Coverage>, agent: &str) -> Self {
         let routes = coverage.iter().map(|row| {
@@ -51,7 +51,7 @@ impl LiveCoverage {
         Self { router, coverage, deprecated, agent: agent.to_owned(), events: 0, used, unmatched }
     }
 
-    /// Reads whole lines of a log, or lists of events as webhooks get them.
+    /// Reads whole log lines, or event lists from an audit webhook.
     ///
     /// # Errors
     /// When there is no audit event in them.
@@ -99,8 +99,7 @@ impl LiveCoverage {
         !self.used.is_empty() || !self.unmatched.is_empty()
     }
 
-    /// How many of the stable operations tests used before, how many more there are with this one, and how many there
-    /// are at all.
+    /// Counts stable operations: `[covered before, newly covered by this test, total]`.
     #[must_use]
     pub fn change(&self) -> [usize; 3] {
         let stable = || self.coverage.iter().enumerate().filter(|(_, row)| row.is_stable());

@@ -1,8 +1,8 @@
-//! Finds the operation of a request, as an API server does.
+//! Matches a request from an audit log to its Kubernetes API operation, by the API server's routing rules.
 //!
-//! An audit event has a verb instead of the method, and the request as it was sent. The server decodes the path and
-//! compares its parts with those of all routes. Of several routes that fit and have the method, it takes the one with
-//! the most fixed parts.
+//! An audit event has a verb instead of the HTTP method, and the raw request URI. The server decodes the path, and
+//! compares its segments with every route. Among the matching routes that support the method, the route with the most
+//! fixed segments wins.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::request::{decoded_path, is_head_request};
 /// Why a request has no operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Miss {
-    /// The verb is none that API servers write.
+    /// API servers never log this verb.
     Verb,
     /// The path is not part of the API, such as `/healthz`.
     Outside,
@@ -32,19 +32,19 @@ pub struct Router {
     groups: BTreeSet<String>,
 }
 
-/// What can follow after some parts of a path.
+/// A node in the trie of path segments.
 #[derive(Debug, Default)]
 struct Node {
     fixed_children: Map<Box<str>, usize>,
-    /// After one part with any text.
+    /// The child for a variable that matches one segment.
     variable_child: Option<usize>,
-    /// After all other parts, at least one.
+    /// The child for a variable that matches all remaining segments, at least one.
     catch_all_child: Option<usize>,
     /// The operations of a path that ends here, by method.
     operations: [Option<usize>; Method::ALL.len()],
 }
 
-/// The best route so far: its fixed and variable parts, and its operation.
+/// The best route so far: its numbers of fixed and variable segments, and its operation.
 type BestRoute = Option<([usize; 2], usize)>;
 
 // === impl Miss ===
@@ -69,7 +69,7 @@ impl Miss {
 // === impl Router ===
 
 impl Router {
-    /// A router for some operations. It answers with their indices.
+    /// A router whose lookups return indices into `operations`.
     #[must_use]
     pub fn new(operations: &[Operation]) -> Self {
         Self::from_routes(
@@ -77,7 +77,7 @@ impl Router {
         )
     }
 
-    /// A router for pairs of a method and a path. It answers with their indices.
+    /// A router whose lookups return indices into `routes`.
     pub(crate) fn from_routes<'a>(routes: impl Iterator<Item = (Method, &'a str)>) -> Self {
         let mut router = Self { nodes: vec![Node::default()], groups: BTreeSet::new() };
         for (index, (method, path)) in routes.enumerate() {
@@ -90,7 +90,7 @@ impl Router {
         router
     }
 
-    /// The node where a path of the description ends.
+    /// Adds an OpenAPI path to the trie, and returns the index of its last node.
     fn insert_path(&mut self, path: &str) -> usize {
         let mut node_index = 0;
         for part in path.trim_matches('/').split('/') {
@@ -111,7 +111,7 @@ impl Router {
     /// The operation that an audit event is about.
     ///
     /// # Errors
-    /// Why there is none.
+    /// If no operation matches.
     pub fn find(&self, verb: &str, uri: &str) -> Result<usize, Miss> {
         self.find_path(verb, &decoded_path(uri), is_head_request(uri))
     }
@@ -136,7 +136,7 @@ impl Router {
 
     fn route(&self, path: &str, method: Method) -> Option<usize> {
         let within = path.strip_prefix('/').filter(|rest| !rest.starts_with('/'))?;
-        // Slashes at the end do not count, except that the list of groups has at most one.
+        // Trailing slashes are ignored, except that `/apis` may have at most one.
         let parts = within.trim_end_matches('/');
         if parts.is_empty() || parts == "apis" && within.len() > "apis/".len() {
             return None;
@@ -179,7 +179,7 @@ impl Router {
     }
 }
 
-/// The method behind a verb. Requests for resources have verbs of their own; for others, it is the method.
+/// The HTTP method for an audit verb. Resource requests have Kubernetes verbs; other requests log the method itself.
 fn method(verb: &str) -> Option<Method> {
     Some(match verb {
         "get" | "list" | "watch" => Method::Get,

@@ -1,11 +1,11 @@
-//! Interns strings: a text that occurs again and again in an audit log is kept once, and has a number.
+//! Interns strings: each string that recurs in an audit log is stored once, and identified by a number.
 
 use std::collections::HashMap;
 
-/// A map for what is looked up for each event.
+/// A map with a fast hasher, for per-event lookups.
 pub(crate) type Map<K, V> = HashMap<K, V, foldhash::fast::RandomState>;
 
-/// Texts with their numbers. The empty text is 0.
+/// Maps strings to numbers and back. The empty string is 0.
 #[derive(Debug)]
 pub(crate) struct Interner {
     numbers: Map<Box<str>, u32>,
@@ -19,7 +19,7 @@ impl Default for Interner {
 }
 
 impl Interner {
-    /// The number of a text.
+    /// The number of a string, which is added if it is new.
     pub(crate) fn intern(&mut self, text: &str) -> u32 {
         if text.is_empty() {
             return 0;
@@ -43,7 +43,6 @@ impl Interner {
         self.texts.iter().map(|text| &**text)
     }
 
-    /// How many there are.
     pub(crate) fn len(&self) -> usize {
         self.texts.len()
     }

@@ -29,7 +29,7 @@ pub enum Method {
     Options,
 }
 
-/// How finished an API is.
+/// The stability level of an API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Level {
     /// `v1alpha1` and the like.
@@ -94,7 +94,7 @@ impl Method {
 // === impl Level ===
 
 impl Level {
-    /// The level that the name of a version tells.
+    /// The level that a version name implies.
     fn from_version(version: &str) -> Self {
         match version {
             version if version.contains("alpha") => Self::Alpha,
@@ -114,8 +114,8 @@ impl fmt::Display for Level {
     }
 }
 
-/// The levels of the operations of one release. The path of a group's discovery names no version: it is as
-/// finished as the most finished version that the release serves.
+/// The stability levels of one release's operations. A group's discovery path has no version, so it gets the level of
+/// the group's most stable version.
 #[derive(Debug)]
 pub struct Levels(BTreeMap<String, Level>);
 

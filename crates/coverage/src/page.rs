@@ -1,4 +1,5 @@
-//! The answers as a web page: a map of the API, what each release did, and all operations.
+//! Generates the HTML report of API coverage: a map of the API, the progress per release, and a table of all
+//! operations.
 
 mod map;
 mod releases;
@@ -11,7 +12,7 @@ use crate::answers::{Counts, Coverage, Progress, Summary};
 use map::{render_map, state_and_legend};
 use releases::render_release_progress;
 
-/// Writes the page. All that the map shows is also in the table.
+/// Renders the report. All data in the map is also in the table.
 #[must_use]
 pub fn page(summary: &Summary, coverage: &[Coverage], progress: &[Progress]) -> String {
     let mut built_in: Vec<&Coverage> = coverage.iter().filter(|row| !row.custom).collect();

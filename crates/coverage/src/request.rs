@@ -1,4 +1,4 @@
-//! Reads request URIs as API servers do.
+//! Parses and redacts the request URIs in audit logs, by the rules of the Kubernetes API server.
 
 use std::borrow::Cow;
 
@@ -16,12 +16,13 @@ pub(crate) fn decoded_path(uri: &str) -> Cow<'_, str> {
     }
 }
 
-/// HEAD is written as `get`. Only tests of proxies send it, and they name the method at the end.
+/// Whether a request is a HEAD, which audit logs record as `get`. Only proxy tests send HEAD, and their URIs end with
+/// the method's name.
 pub(crate) fn is_head_request(uri: &str) -> bool {
     uri.strip_suffix("HEAD").is_some_and(|rest| rest.ends_with(['/', '=']))
 }
 
-/// A URI of the same operation and namespace, without the query and without what a proxy passes on.
+/// Removes the query and any proxied path from a URI, without changing its operation or namespace.
 pub(crate) fn redact_uri(uri: &str) -> String {
     let path = decoded_path(uri);
     let (kept, forwarded) = path.split_at(proxied_path_start(&path));
@@ -30,7 +31,8 @@ pub(crate) fn redact_uri(uri: &str) -> String {
     format!("{}{forwarded}{query}", kept.replace('%', "%25").replace('?', "%3F"))
 }
 
-/// Where the part of a path begins that a proxy passes on. A namespace or an object may be called `proxy` as well.
+/// The offset of the path that a `proxy` subresource forwards, or the path's length if there is none. A namespace or
+/// object that is merely named `proxy` does not count.
 fn proxied_path_start(path: &str) -> usize {
     const PROXY: &str = "/proxy";
     let is_name = |before: &str| {
@@ -66,7 +68,7 @@ fn segments_after_version(path: &str) -> Option<std::str::Split<'_, char>> {
     Some(parts)
 }
 
-/// What unknown requests have in common: their path, with placeholders for names.
+/// Replaces the names in a path with placeholders, so that unmatched requests can be grouped.
 pub(crate) fn path_pattern(path: &str) -> String {
     let trimmed = path.trim_end_matches('/');
     let Some(parts) = segments_after_version(trimmed) else {
@@ -94,7 +96,7 @@ pub(crate) fn path_pattern(path: &str) -> String {
     out.chars().take(MAX_PATTERN_CHARS).collect()
 }
 
-/// A path that may be stored: what a proxy passes on stays out, because it may contain a secret.
+/// Truncates a path for storage. A proxied path is removed, because it may contain a secret.
 pub(crate) fn storable_path(path: &str) -> &str {
     &path[..proxied_path_start(path).min(path.floor_char_boundary(4 * MAX_PATTERN_CHARS))]
 }

@@ -1,8 +1,9 @@
-//! Which spec of a run ran when, and in which process. That tells which requests of a log belong to the run, and
-//! credits some to a spec that neither their user agent nor their namespace would name.
+//! Attributes audit log requests to specs by time. A run's schedule records when each spec ran, and in which process.
+//! The schedule selects the run's requests, and can identify a request's spec where the user agent and namespace do
+//! not.
 //!
-//! The times of specs come from the clocks of workers, those of requests from the API server's. So a log is read twice.
-//! First the requests that name their spec show how far the clocks are apart.
+//! Spec times come from the workers' clocks, and request times from the API server's. So a log is read twice: the first
+//! pass estimates the clock skew from requests that name their spec.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,22 +11,22 @@ pub use crate::compat::schedule_names::*;
 use crate::events::{AuditRecord, FastEventParser, for_each_event, split_lines};
 use crate::spec::{process_mark, spec_in_agent};
 
-/// The first and the last moment of something, in nanoseconds since 1970.
+/// An inclusive time range, in Unix nanoseconds.
 pub type Period = [i64; 2];
 
-/// A suite process: the number of its session, and its own.
+/// A suite process: `[session number, process number]`. A session is one Ginkgo run on one cluster.
 pub type Process = [u32; 2];
 
-/// What a run did on one cluster.
+/// The timeline of a run on one cluster.
 #[derive(Clone, Debug, Default)]
 pub struct Schedule {
     /// The id of the run.
     pub run: String,
     /// When it was in progress.
     pub period: Period,
-    /// All that ran.
+    /// Each execution of a spec or suite node.
     pub turns: Vec<SpecExecution>,
-    /// Sessions that lost a spec. Nobody knows when that one ran.
+    /// Sessions in which a spec was lost before it reported a result, so that its start and end times are unknown.
     pub with_losses: BTreeSet<u32>,
 }
 
@@ -40,43 +41,44 @@ pub struct SpecExecution {
     pub period: Period,
 }
 
-/// What a log says about the suite processes of a run.
+/// The activity of a run's suite processes, from the first pass over an audit log.
 #[derive(Debug, Default)]
 pub(crate) struct ProcessActivity {
     /// When each process sent requests, by the spec that they name.
     periods: BTreeMap<(Process, String), Period>,
-    /// As whom and from where it sent them.
+    /// The user names and source addresses of each process.
     senders: BTreeSet<(Process, [String; 2])>,
 }
 
-/// A schedule, and how it lies in the time of a log.
+/// A schedule that is aligned with the clock of an audit log.
 #[derive(Debug)]
 pub(crate) struct AlignedSchedule {
-    /// Its turns are sorted by process and time.
+    /// The executions are sorted by process and time.
     schedule: Schedule,
-    /// The least and the most that the API server's clock can be ahead.
+    /// The lower and upper bound for how far the API server's clock is ahead of the workers'.
     clock_skew: [i64; 2],
-    /// When the run was in progress by that clock.
+    /// When the run was in progress, by the API server's clock.
     period: Period,
     senders: BTreeSet<(Process, [String; 2])>,
 }
 
-/// Whom a request belongs to.
+/// The run or spec that a request is attributed to.
 #[derive(Debug)]
 pub(crate) enum RequestOwner<'a> {
-    /// Not to this run.
+    /// The request is not part of this run.
     Unrelated,
-    /// To this run. The schedule knows no more.
+    /// This run, but the schedule cannot identify a spec.
     Run,
-    /// To this spec.
+    /// This spec.
     Spec(&'a str),
 }
 
 // === impl Schedule ===
 
 impl Schedule {
-    /// The process with a mark, if it is one of this run. A mark has the last letters and digits of the run's id, the
-    /// session, the process, and how often that was started.
+    /// Parses the mark that Multibeam adds to the user agent of each suite process; `None` if the process belongs to
+    /// another run. A mark consists of the last letters and digits of the run's id, the session, the process, and the
+    /// process's start count.
     fn process_from_mark(&self, mark: &str) -> Option<Process> {
         let mut parts = mark.split('-');
         let run = parts.next().filter(|run| !run.is_empty())?;
@@ -85,7 +87,7 @@ impl Schedule {
         is_this_run.then_some([parts.next()?.parse().ok()?, parts.next()?.parse().ok()?])
     }
 
-    /// Looks for the run's processes in whole lines.
+    /// Collects the activity of the run's processes from whole log lines.
     pub(crate) fn scan_activity(&self, text: &[u8]) -> ProcessActivity {
         let mut activity = ProcessActivity::default();
         let mut fast_path = FastEventParser::default();
@@ -108,7 +110,7 @@ impl Schedule {
     /// Aligns the schedule with the times of an audit log.
     pub(crate) fn align(mut self, activity: ProcessActivity) -> AlignedSchedule {
         self.turns.sort_by_key(|execution| (execution.process, execution.period));
-        // A lost spec may have sent requests long before the turn that repeated it.
+        // A lost spec may have sent requests long before it was run again.
         let processes = self.turns.chunk_by(|a, b| a.process == b.process);
         let processes =
             processes.filter(|executions| !self.with_losses.contains(&executions[0].process[0]));
@@ -125,7 +127,7 @@ impl Schedule {
 // === impl ProcessActivity ===
 
 impl ProcessActivity {
-    /// Adds what other lines say.
+    /// Merges in the activity from another block of lines.
     pub(crate) fn add(&mut self, other: Self) {
         other.periods.into_iter().for_each(|(key, period)| self.extend_period(key, period));
         self.senders.extend(other.senders);
@@ -150,10 +152,11 @@ impl ProcessActivity {
         let pairs = execution_time
             .iter()
             .filter_map(|(key, execution_time)| Some((*execution_time, *self.periods.get(key)?)));
-        // No request comes before its spec.
+        // Upper bound: no request is sent before its spec starts.
         let max_skew =
             pairs.clone().map(|([from, _], [first, _])| first.saturating_sub(from)).min()?;
-        // Hardly any comes after it: only those of a watch that was left behind, and they contradict the first bound.
+        // Lower bound: only leaked watches send requests after their spec ends. Those exceed the upper bound, and are
+        // ignored.
         let delay_after_end =
             pairs.flat_map(|([_, to], sent)| sent.map(|time| time.saturating_sub(to)));
         let min_skew =
@@ -165,7 +168,7 @@ impl ProcessActivity {
 // === impl AlignedSchedule ===
 
 impl AlignedSchedule {
-    /// Whom a request belongs to.
+    /// Attributes a request to a spec, to the run, or to neither.
     pub(crate) fn owner_of(&self, record: &AuditRecord<'_>) -> RequestOwner<'_> {
         let agent = &*record.user_agent;
         let Some(time) = record.time().filter(|time| period_contains(self.period, *time)) else {
@@ -191,7 +194,7 @@ impl AlignedSchedule {
             .map_or(RequestOwner::Run, RequestOwner::Spec)
     }
 
-    /// The last turn that a process had certainly begun at a time.
+    /// The last execution that a process had certainly started by `time`.
     fn last_started(&self, process: Process, time: i64) -> Option<&SpecExecution> {
         let (executions, time) = (&self.schedule.turns, time.saturating_sub(self.clock_skew[1]));
         let started_count = executions.partition_point(|execution| {
@@ -200,7 +203,7 @@ impl AlignedSchedule {
         executions[..started_count].last().filter(|execution| execution.process == process)
     }
 
-    /// The only turn that can have been in progress at a time.
+    /// The execution that may have been in progress at `time`, if there is exactly one.
     fn sole_execution_at(&self, time: i64) -> Option<&SpecExecution> {
         let mut possible =
             self.schedule.turns.iter().filter(|execution| {

@@ -1,14 +1,14 @@
-//! What a user agent says about the test behind a request.
+//! Parses the user agent of an API request to identify the test that sent it.
 //!
 //! Kubernetes' test framework appends the text of the running spec: `e2e.test/v1.36.2 (linux/amd64) … -- TEXT`.
 
-/// What stands between program and spec. It can occur in the text of a spec as well, so only the first one counts.
+/// Separates the client from the spec text. It can also occur within the text, so only the first one counts.
 const SPEC_SEPARATOR: &str = " -- ";
 
-/// How the user agents of Kubernetes' suite begin.
+/// The user agent prefix of Kubernetes' suite.
 const SUITE_PREFIX: &str = "e2e.test";
 
-/// What stands between the name of a suite and the mark that a run gives each of its processes.
+/// Separates the suite's name from the mark with which Multibeam identifies each suite process.
 const MARK_SEPARATOR: &str = ".mb-";
 
 /// The tag of conformance tests.
@@ -36,11 +36,11 @@ pub(crate) fn is_conformance(spec: &str) -> bool {
     spec.contains(CONFORMANCE)
 }
 
-/// The weight of a [`weighted_version`] that a part of the control plane names is at least this.
+/// The minimum weight that [`weighted_version`] returns for a control plane component.
 pub(crate) const CONTROL_PLANE_WEIGHT: u8 = 2;
 
-/// The release that a program names behind itself, such as `v1.36.2`, and how much that says about the API server:
-/// the server itself and the controllers are of its release, a suite nearly always.
+/// The version in a user agent, such as `v1.36.2`, with a weight for how reliably it indicates the API server's
+/// release. The control plane has the server's release, and a suite nearly always does.
 pub(crate) fn weighted_version(agent: &str) -> Option<(u8, &str)> {
     let (program, rest) = agent.split_once('/')?;
     let weight = match program {

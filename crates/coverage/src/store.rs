@@ -1,4 +1,4 @@
-//! The SQLite database of API coverage: opening it, and what can go wrong.
+//! The SQLite database of Kubernetes API coverage: opening, creating, and migrating it, and its errors.
 
 pub(crate) mod add;
 mod api;
@@ -20,13 +20,11 @@ pub use add::{ImportSummary, Log, TruncatedFile};
 pub use fallback::ReleaseFallback;
 pub use sql::{Answer, Cell};
 
-/// The tables.
 const TABLES: &str = include_str!("store/schema.sql");
 
-/// The views.
 const VIEWS: &str = include_str!("store/views.sql");
 
-/// Brings the tables of format 1 to the next one.
+/// Migrates the tables from format 1 to format 2.
 const MIGRATION_FROM_V1: &str = include_str!("store/from_1.sql");
 
 /// Marks a database as a store.
@@ -35,37 +33,37 @@ const APPLICATION_ID: i64 = 0x4d62_636f;
 /// The format of the tables. Earlier ones are read as they are, and converted by the first writer.
 const FORMAT: i64 = 2;
 
-/// How long to wait for another program that writes to the same store.
+/// How long to wait for another process that writes to the same store.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What tests used of the API.
+/// A database of the API operations that tests used.
 #[derive(Debug)]
 pub struct Store {
     database: Connection,
-    /// A file that this program created and has not added to, and its [`data_version`] then.
+    /// The path and [`data_version`] of a file that this process created and has not added to. It is deleted on drop.
     unused_file: Option<(PathBuf, i64)>,
-    /// The directory of the file. All who write hold a shared lock on it, so that nobody removes a file that another
-    /// has open. The file itself is left to the locks of SQLite.
+    /// The file's directory. Every writer holds a shared lock on it, so that no writer deletes a file that another has
+    /// open. SQLite locks the file itself.
     directory: Option<File>,
-    /// Whether it has a write-ahead log, see [`Store::share`].
+    /// Whether the database uses a write-ahead log; see [`Store::share`].
     is_in_wal_mode: bool,
-    /// See [`Store::borrow_operations`].
+    /// Whether an unknown Kubernetes release may use the previous release's operations.
     may_borrow_operations: bool,
 }
 
 /// Why a store cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// There is none.
+    /// The file does not exist.
     #[error("{} does not exist (hint: `multibeam coverage add audit.log` makes it)", .0.display())]
     Missing(PathBuf),
-    /// The file is something else.
+    /// The file is not a coverage store.
     #[error("{} is no store of `multibeam coverage` (hint: --store names another file)", .0.display())]
     Foreign(PathBuf),
-    /// A newer version wrote it.
+    /// A newer version of Multibeam wrote the store.
     #[error("{} has format {found}, expected {FORMAT} (hint: use a newer version of multibeam)", path.display())]
     Newer {
-        /// Which.
+        /// The path of the store.
         path: PathBuf,
         /// Its format.
         found: i64,
@@ -73,18 +71,18 @@ pub enum StoreError {
     /// A log cannot be read at all.
     #[error("cannot read {}", path.display())]
     Read {
-        /// Which.
+        /// The path of the log.
         path: PathBuf,
-        /// What the system says.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
-    /// There is nothing to add.
+    /// The logs contain no audit events.
     #[error(
         "no audit event in {0} (hint: `multibeam coverage policy` says how to get an audit log, and with `--for managed` which exports of providers are read)"
     )]
     Empty(String),
-    /// No program in the log names its release.
+    /// No user agent in the log reveals the Kubernetes release.
     #[error("cannot tell the release of Kubernetes from {0} (hint: --release v1.36)")]
     Release(String),
     /// The operations of a release are unknown.
@@ -99,7 +97,7 @@ pub enum StoreError {
     Mixed {
         /// The run.
         run: String,
-        /// Its release.
+        /// The release of the run's earlier logs.
         known: String,
         /// The release of the log.
         found: Minor,
@@ -118,14 +116,14 @@ pub enum StoreError {
     /// SQLite reports an error.
     #[error("the store cannot be used")]
     Database(#[from] rusqlite::Error),
-    /// A query of the user is wrong.
+    /// A user's SQL query is invalid.
     #[error(
         "the query is wrong: {0} (hint: this is SQLite, and `select * from describe_columns` lists what it has)"
     )]
     Query(String),
 }
 
-/// Names that a user may have meant.
+/// A hint that lists names that the user may have meant.
 fn hint(label: &str, names: &[String]) -> String {
     match names {
         [] => String::new(),
@@ -136,7 +134,7 @@ fn hint(label: &str, names: &[String]) -> String {
 // === impl StoreError ===
 
 impl StoreError {
-    /// Whether the input is wrong. Otherwise the disk failed.
+    /// Whether the error is caused by the user's input, rather than by a storage failure.
     #[must_use]
     pub fn is_input(&self) -> bool {
         match self {
@@ -156,7 +154,7 @@ impl Store {
     /// Opens a store for reading.
     ///
     /// # Errors
-    /// When there is none, or it cannot be read.
+    /// If the store does not exist, or cannot be read.
     pub fn open(path: &Path) -> Result<Self, StoreError> {
         if !fs::metadata(path).is_ok_and(|file| file.len() > 0) {
             return Err(StoreError::Missing(path.to_owned()));
@@ -164,7 +162,7 @@ impl Store {
         let mut journal = path.as_os_str().to_owned();
         journal.push("-journal");
         if Path::new(&journal).exists() {
-            // A writer may have been killed, and only another writer can undo its change.
+            // A writer may have been killed, and only a read-write connection can roll back its transaction.
             let writer = Connection::open_with_flags(path, OpenFlags::SQLITE_OPEN_READ_WRITE);
             let _ = writer.and_then(|writer| data_version(&writer));
         }
@@ -185,10 +183,10 @@ impl Store {
         Ok(store)
     }
 
-    /// Opens a store for adding logs. A new one stays only if something is added.
+    /// Opens or creates a store for adding logs. A new file is deleted on drop unless something was added.
     ///
     /// # Errors
-    /// When the file is something else, or cannot be written.
+    /// If the file is not a store, or cannot be written.
     pub fn create(path: &Path) -> Result<Self, StoreError> {
         let directory =
             File::open(path.with_file_name(".")).ok().filter(|handle| handle.lock_shared().is_ok());
@@ -196,7 +194,7 @@ impl Store {
         database.busy_timeout(BUSY_TIMEOUT)?;
         let mut store = Self::from_connection(database, directory);
         store.unused_file = store.prepare(path)?.map(|version| (path.to_owned(), version));
-        // An earlier writer may not have been able to end it.
+        // An earlier writer may have failed to leave WAL mode.
         let mode: String =
             store.database.pragma_query_value(None, "journal_mode", |row| row.get(0))?;
         store.is_in_wal_mode = mode == "wal";
@@ -213,8 +211,8 @@ impl Store {
         }
     }
 
-    /// Lets this program write while others read, until the store is dropped. Otherwise a reader that takes its time,
-    /// such as a query that is piped into a pager, holds up the writer.
+    /// Switches to WAL mode until the store is dropped, so that this process can write while others read. Otherwise a
+    /// slow reader, such as a query that is piped into a pager, blocks the writer.
     ///
     /// # Errors
     /// When the store cannot be written.
@@ -226,21 +224,21 @@ impl Store {
         Ok(())
     }
 
-    /// Whether this program has created the file, and nobody has added to it.
+    /// Whether this process created the file, and no process has added to it.
     fn is_unused(&self) -> bool {
         let now = data_version(&self.database).ok();
         self.unused_file.as_ref().is_some_and(|(_, created)| now == Some(*created))
     }
 
-    /// A change of the journal mode changes the [`data_version`].
+    /// Records the [`data_version`] of an unused file again, because changing the journal mode changes it.
     fn refresh_unused_version(&mut self, is_unused: bool) {
         let path = self.unused_file.take().filter(|_| is_unused).map(|(path, _)| path);
         self.unused_file = path.zip(data_version(&self.database).ok());
     }
 
-    /// Adds what every store has. Returns the [`data_version`] of a store that is new.
+    /// Creates or migrates the schema, and adds the built-in data. Returns the [`data_version`] if the store is new.
     fn prepare(&mut self, path: &Path) -> Result<Option<i64>, StoreError> {
-        // Only within a change is it certain that nobody else makes the tables.
+        // The transaction prevents another process from creating the tables concurrently.
         let transaction = self.write_transaction().map_err(|error| open_error(error, path))?;
         let is_new: bool =
             transaction
@@ -258,17 +256,17 @@ impl Store {
         Ok(is_new.then_some(version))
     }
 
-    /// Lets the file stay.
+    /// Prevents a new file from being deleted on drop.
     fn mark_used(&mut self) {
         self.unused_file = None;
     }
 
-    /// Begins a change. Nobody else can write until it ends.
+    /// Starts a transaction that blocks all other writers.
     fn write_transaction(&mut self) -> rusqlite::Result<Transaction<'_>> {
         self.database.transaction_with_behavior(TransactionBehavior::Immediate)
     }
 
-    /// The database, for answers.
+    /// The connection, for queries.
     pub(crate) fn database(&self) -> &Connection {
         &self.database
     }
@@ -277,7 +275,7 @@ impl Store {
 impl Drop for Store {
     fn drop(&mut self) {
         if self.is_in_wal_mode {
-            // It is one file again, unless others have it open.
+            // Leave WAL mode, so that the store is a single file again. This fails if others have it open.
             let is_unused = self.is_unused();
             let _ = self.database.busy_timeout(Duration::ZERO);
             let _ = self.database.query_row("pragma wal_checkpoint(passive)", [], |_| Ok(()));
@@ -295,12 +293,12 @@ impl Drop for Store {
     }
 }
 
-/// A number that changes when others change the database.
+/// A number that changes when another connection modifies the database.
 fn data_version(database: &Connection) -> rusqlite::Result<i64> {
     database.pragma_query_value(None, "data_version", |row| row.get(0))
 }
 
-/// Brings a store of format 1 to today's. Views that users have added stay.
+/// Migrates a store from format 1 to the current format. Views that users have added are kept.
 fn migrate(database: &Connection) -> rusqlite::Result<()> {
     let views =
         VIEWS.lines().filter_map(|line| line.strip_prefix("create view ")?.split(' ').next());
@@ -331,12 +329,12 @@ fn open_error(error: rusqlite::Error, path: &Path) -> StoreError {
     }
 }
 
-/// A release as a number that can be compared.
+/// Encodes a release as a sortable integer.
 pub(crate) fn encode_release(release: Minor) -> i64 {
     i64::from(release.major) * 1000 + i64::from(release.minor)
 }
 
-/// The release of a number.
+/// The inverse of [`encode_release`].
 pub(crate) fn decode_release(number: i64) -> Minor {
     let part = |number| u16::try_from(number).unwrap_or_default();
     Minor::new(part(number / 1000), part(number % 1000))

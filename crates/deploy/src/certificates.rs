@@ -1,4 +1,4 @@
-//! The certificates of a site. Those that are valid are kept.
+//! Issues and renews the TLS certificates of deployed services. Valid certificates are kept.
 
 use std::cell::Cell;
 use std::fs;
@@ -13,22 +13,22 @@ use multibeam_runner::error::OrFailWithSource as _;
 use multibeam_runner::files::read_text;
 use multibeam_runner::{Error, ErrorKind, Notices};
 
-/// A certificate with less time left is renewed, so that this can happen before services stop.
+/// A certificate that expires within this time is renewed, well before its expiry would stop the services.
 const RENEWAL_WINDOW: Duration = Duration::from_secs(180 * 24 * 3600);
 
-/// The same if the CA's key is kept elsewhere, and the user has to fetch it.
+/// The shorter renewal window for when the CA's key is stored elsewhere and the user has to fetch it.
 const URGENT_WINDOW: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// A certificate authority in a directory, with what it has issued.
+/// A CA in a directory, with the certificates that it has issued.
 pub(crate) struct DeploymentCa<'a> {
     directory: PathBuf,
     notices: &'a Notices,
-    /// When the first of the certificates in use expires.
+    /// The earliest expiry among the certificates in use.
     pub(crate) expiry: Cell<Timestamp>,
 }
 
 impl<'a> DeploymentCa<'a> {
-    /// Opens the authority in a directory, or makes one.
+    /// Opens the CA in a directory, or creates one.
     pub(crate) fn open(directory: PathBuf, notices: &'a Notices) -> Result<Self, Error> {
         if !directory.join(AUTHORITY_CERTIFICATE).exists() {
             pki::make_ca(&directory, pki::CA_VALIDITY).or_fail(ErrorKind::Input)?;
@@ -37,8 +37,8 @@ impl<'a> DeploymentCa<'a> {
         Ok(Self { directory, notices, expiry: Cell::new(Timestamp::MAX) })
     }
 
-    /// The files of a holder, which are made unless they are valid. `hosts` are the names of a
-    /// server.
+    /// Returns the certificate files for a role and name, issuing a certificate unless a valid one exists. `hosts` are
+    /// a server's DNS names.
     pub(crate) fn ensure_certificate(
         &self,
         role: Role,
@@ -82,14 +82,14 @@ impl<'a> DeploymentCa<'a> {
         Ok(files)
     }
 
-    /// Removes the certificate and the key of a holder.
+    /// Removes the certificate and key for a role and name.
     pub(crate) fn remove_certificate(&self, role: Role, name: &str) -> Result<(), Error> {
         let files = pki::pem_files_for(&self.directory, &Identity { role, name: name.to_owned() });
         remove_if_exists(&files.certificate).and_then(|_| remove_if_exists(&files.key)).map(drop)
     }
 }
 
-/// Removes a file, and says whether it was there.
+/// Removes a file, and returns whether it existed.
 pub(crate) fn remove_if_exists(path: &Path) -> Result<bool, Error> {
     match fs::remove_file(path) {
         Ok(()) => Ok(true),

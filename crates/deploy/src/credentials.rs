@@ -1,4 +1,4 @@
-//! Checks when the credentials of a worker expire. Nothing renews them in its pod.
+//! Checks when the credentials in a worker's kubeconfig expire, because nothing renews them in the worker's pod.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
@@ -7,7 +7,7 @@ use multibeam_kubernetes::kubeconfig::for_pod::LONG_LIVED_TOKEN_HINT;
 use multibeam_runner::{Error, Notices};
 use serde_json::Value;
 
-/// Credentials with less time left get a warning.
+/// Credentials that expire within this time get a warning.
 const EXPIRY_WARNING_WINDOW: SignedDuration = SignedDuration::from_hours(90 * 24);
 
 /// Refuses expired credentials, and warns about short-lived ones. The kubeconfig is JSON with one user.
@@ -24,7 +24,7 @@ pub(crate) fn check_expiry(
             .as_str()
             .map(|data| (certificate_expiry(data), "client certificate")),
     ];
-    // Either of them is enough for the API server.
+    // The API server accepts either credential, so the later expiry counts.
     let latest =
         expiries.into_iter().flatten().max_by_key(|(expiry, _)| expiry.unwrap_or(Timestamp::MAX));
     let Some((Some(expiry), kind)) = latest else { return Ok(()) };

@@ -4,8 +4,8 @@
 //! | module | job |
 //! |---|---|
 //! | `plan` | reads and checks all input, before anything is written |
-//! | `credentials` | checks when those of the workers expire |
-//! | `certificates` | keeps the authority and the certificates, or makes them |
+//! | `credentials` | checks when the workers' cluster credentials expire |
+//! | `certificates` | reuses or generates the CA and the certificates |
 //! | `manifests` | fills in the manifests of `deploy/kubernetes` |
 //! | `site` | writes the directory |
 //!

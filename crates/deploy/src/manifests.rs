@@ -1,4 +1,5 @@
-//! The manifests of `deploy/kubernetes`, with what differs from site to site filled in.
+//! Generates the services' Kubernetes manifests, by filling the user's settings into the templates in
+//! `deploy/kubernetes`.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -18,13 +19,12 @@ pub(crate) const NAMESPACE: &str = "multibeam";
 /// The label with a worker's cluster.
 pub(crate) const CLUSTER_LABEL: &str = "multibeam.dev/cluster";
 
-/// Debian with the authorities of the web, and with what suites need: glibc and diff. In the
-/// conformance image, a worker would use the suite that is there, whatever the release of its
-/// cluster.
+/// The workers' image: Debian with CA certificates, glibc, and diff, which suites need. The conformance image is
+/// unsuitable: a worker would use that image's suite regardless of its cluster's release.
 pub(crate) const WORKER_IMAGE: &str = "docker.io/library/buildpack-deps";
 pub(crate) const WORKER_TAG: &str = "trixie-curl";
 
-/// How many suite processes fit into a GiB. A worker's limit is twice its request.
+/// How many suite processes fit into a GiB of requested memory. A worker's memory limit is twice its request.
 const PROCESSES_PER_GIB: u32 = 4;
 
 /// The names of the aggregators in the manifests.
@@ -32,7 +32,7 @@ pub(crate) fn aggregator_hosts() -> [String; 3] {
     [0, 1, 2].map(|pod| format!("aggregator-{pod}.aggregator"))
 }
 
-/// The files that are the same for all sites.
+/// The manifests that do not depend on any setting, as file names and contents.
 pub(crate) fn common() -> [(&'static str, &'static str); 5] {
     [
         ("namespace.yaml", manifest!("namespace.yaml")),
@@ -85,12 +85,12 @@ pub(crate) fn worker(Worker { cluster, name, .. }: &Worker, registry: &str) -> S
     replace_in_lines(deployment, &changes)
 }
 
-/// The cluster of a Deployment that [`worker`] has made.
+/// The cluster of a Deployment that [`worker`] generated.
 pub(crate) fn cluster_of(deployment: &str) -> &str {
     value_after_key(deployment, "- --cluster=")
 }
 
-/// The CronJob, with its account and network policy.
+/// The CronJob that submits scheduled runs, with its service account and network policy. `notes` lists known failures.
 pub(crate) fn nightly(Nightly { schedule, notes }: &Nightly) -> String {
     let mut changes = vec![("\"0 2 * * *\"", json!(schedule).to_string())];
     if notes.is_some() {
@@ -140,8 +140,8 @@ fn value_after_key<'a>(manifest: &'a str, key: &str) -> &'a str {
     manifest.lines().find_map(|line| line.trim_start().strip_prefix(key)).unwrap_or_default()
 }
 
-/// Replaces a text in each line that has one. A line changes only once, so nothing is replaced in
-/// what was filled in.
+/// Applies the first matching replacement to each line. A line changes only once, so inserted values are never
+/// rewritten.
 fn replace_in_lines(manifest: &str, changes: &[(&str, String)]) -> String {
     let change = |line: &str| match changes.iter().find(|(old, _)| line.contains(old)) {
         Some((old, new)) => line.replace(old, new),

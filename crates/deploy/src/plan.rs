@@ -1,4 +1,4 @@
-//! What is to be deployed. All input is read and checked here, and nothing is written.
+//! Reads and validates the input of `multibeam deploy`, before anything is written.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,18 +19,18 @@ use serde_json::json;
 
 use crate::credentials;
 
-/// The first line of a run file that may be replaced.
+/// The first line of a generated run file. Only a file with this line may be overwritten.
 const RUN_FILE_MARK: &str =
     "# `multibeam deploy --kubeconfig` replaces this file. To change it, deploy it with -f.\n";
 
-/// What the user asks for.
+/// The options of `multibeam deploy`.
 #[derive(Clone, Debug)]
 pub struct DeployOptions {
     /// The run file with the clusters.
     pub file: Option<PathBuf>,
     /// The clusters, if there is no run file.
     pub clusters: ClusterSelection,
-    /// The image with this program.
+    /// The Multibeam container image.
     pub image: String,
     /// When a CronJob submits the run, in the format of cron.
     pub schedule: Option<String>,
@@ -44,7 +44,7 @@ pub(crate) struct Plan {
     /// The content of the run file.
     pub(crate) run_file_content: Vec<u8>,
     pub(crate) workers: Vec<Worker>,
-    /// Where they get their suites.
+    /// The registry from which workers pull their suites.
     pub(crate) registry: String,
     /// Whether the run file names a mirror, so that public registries may be out of reach.
     pub(crate) has_mirror: bool,
@@ -59,7 +59,7 @@ pub(crate) struct Worker {
     pub(crate) kubeconfig: Vec<u8>,
 }
 
-/// The CronJob.
+/// The settings of the CronJob that submits the run on a schedule.
 pub(crate) struct Nightly {
     pub(crate) schedule: String,
     /// The content of the file with known failures.
@@ -82,7 +82,7 @@ impl Plan {
         if let Some(file) = &options.file {
             check_for_services(file, options, notices).await?;
         }
-        // Its warnings have been shown.
+        // Discard the file's warnings, because `check_for_services` has already shown them.
         let parsed_file = load_source(source, None, PathChecks::NOTHING, &Notices::default())?;
         let (workers, registry) = (workers(&parsed_file, notices)?, registry(&parsed_file)?);
         warn_of_custom_suites(&parsed_file, notices);
@@ -109,7 +109,7 @@ fn check_image_and_schedule(
         let example = "registry.example.com/multibeam:TAG";
         return Err(Error::input(format!("expected an image such as {example}, got {image:?}")));
     }
-    // The API server checks the rest.
+    // Check only the number of fields. The API server validates their content.
     let is_invalid =
         |text: &&String| !text.starts_with('@') && text.split_whitespace().count() != 5;
     schedule.as_ref().filter(is_invalid).map_or(Ok(()), |text| {
@@ -118,8 +118,8 @@ fn check_image_and_schedule(
     })
 }
 
-/// A run file that certifies each cluster. They do not share a target, because their releases are
-/// not known here.
+/// Generates a run file that certifies each cluster. Each cluster gets its own target, because the clusters may run
+/// different Kubernetes releases.
 fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<Source, Error> {
     if path.exists() && !read_text(path)?.starts_with(RUN_FILE_MARK) {
         return Err(Error::input(format!("{} is yours, and is not replaced", path.display()))
@@ -146,20 +146,20 @@ fn generate_run_file(clusters: &ClusterSelection, path: &Path) -> Result<Source,
     Source::generated(path.display().to_string(), text)
 }
 
-/// Refuses now what would be refused at night.
+/// Validates the run file for use with services now, so that a later submission does not fail.
 async fn check_for_services(
     file: &Path,
     options: &DeployOptions,
     notices: &Notices,
 ) -> Result<(), Error> {
     let endpoint = Some(vec![options.to.display().to_string()]);
-    // No results are there, so none are touched.
+    // Use the run file's path as a dummy results directory, so that no real results are touched.
     let results = Some(file.to_owned());
     let run = Run::from_file(file).at(Location { results, endpoint, ..Location::default() });
     run.notices(notices.clone()).detached(options.schedule.is_some()).resolve().await.map(drop)
 }
 
-/// A worker for each cluster. The error names all that cannot have one.
+/// A worker for each cluster. The error lists every cluster that cannot have one.
 fn workers(run_file: &LoadedRunFile, notices: &Notices) -> Result<Vec<Worker>, Error> {
     let mut workers: BTreeMap<String, Worker> = BTreeMap::new();
     let mut errors = Vec::new();
@@ -209,7 +209,7 @@ fn warn_of_custom_suites(run_file: &LoadedRunFile, notices: &Notices) {
     }
 }
 
-/// The notes that a run file names. The CronJob needs them beside it.
+/// Reads the known-failures file that a run file names. The CronJob needs it next to the run file.
 fn read_known_failures(file: &Path, run_file_content: &[u8]) -> Result<Option<String>, Error> {
     let settings = multibeam_runfile::read_for_services("", run_file_content, None).scalars;
     let notes_path =

@@ -1,4 +1,5 @@
-//! Writes the directory of a site. Its top belongs to the user, and `generated` to this program.
+//! Writes a site: the directory with the services' manifests and certificates. The user owns its top level, and
+//! `multibeam deploy` owns `generated`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, Permissions};
@@ -19,15 +20,15 @@ const GENERATED: &str = "generated";
 const KUSTOMIZATION: &str = "kustomization.yaml";
 const NIGHTLY: &str = "nightly.yaml";
 
-/// All Secrets, in [`GENERATED`]. They are made of files by name, so the authority's key cannot get
-/// among them.
+/// The file in [`GENERATED`] with all Secrets. They are built from explicitly named files, so the CA's key cannot end
+/// up in one.
 const SECRETS: &str = "secrets.yaml";
 
-/// The name in the servers' certificates. Those of `multibeam pki issue` have another one, and
-/// other hosts.
+/// The identity name in the coordinator's and aggregator's certificates. It differs from the default name of
+/// `multibeam pki issue`, whose certificates are for other hosts.
 const SERVER_CERT_NAME: &str = "kubernetes";
 
-/// The files that are written once, and then belong to the user. The first one marks the directory.
+/// Files that are written once, and then belong to the user. The first marks the directory as a site.
 const USER_FILES: [(&str, &str); 2] = [
     (
         ENDPOINT_FILE,
@@ -45,15 +46,14 @@ const USER_FILES: [(&str, &str); 2] = [
     ),
 ];
 
-/// What was written.
+/// A summary of the generated site.
 #[derive(Clone, Debug)]
 pub struct GeneratedSite {
     /// The clusters that have workers.
     pub clusters: Vec<String>,
-    /// The run file for them.
+    /// The run file for these clusters.
     pub run_file: PathBuf,
-    /// Commands that delete what the site no longer has: `kubectl apply` leaves that in the
-    /// cluster.
+    /// Commands that delete obsolete resources, which `kubectl apply` leaves in the cluster.
     pub deletions: Vec<String>,
     /// When the first certificate expires.
     pub expiry: jiff::Timestamp,
@@ -62,8 +62,7 @@ pub struct GeneratedSite {
 /// Writes a site, or brings it up to date.
 ///
 /// # Errors
-/// When the input is wrong; nothing is written then. Also when a certificate or a file cannot be
-/// made.
+/// When the input is invalid, in which case nothing is written, or when a certificate or file cannot be created.
 pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<GeneratedSite, Error> {
     let (site_dir, generated) = (&options.to, options.to.join(GENERATED));
     let is_taken = generated.exists() || site_dir.join(KUSTOMIZATION).exists();
@@ -119,7 +118,7 @@ pub async fn write(options: &DeployOptions, notices: &Notices) -> Result<Generat
     })
 }
 
-/// Makes a folder that only its owner can enter, and in which git ignores some files.
+/// Creates an owner-only directory, with a `.gitignore` for the pattern `ignored`.
 fn create_private_dir(path: &Path, ignored: &str) -> Result<(), Error> {
     let result = fs::create_dir_all(path);
     let result = result.and_then(|()| fs::set_permissions(path, Permissions::from_mode(0o700)));
@@ -150,7 +149,7 @@ fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
     }
     if let Some(nightly) = &plan.nightly {
         yaml += &tls("nightly", Role::User, "nightly", &[])?;
-        // The suite's variables and arguments may be secret.
+        // Store the run file in a Secret, because the suite's variables and arguments may be sensitive.
         let mut data = vec![("run.yaml", &plan.run_file_content[..])];
         data.extend(nightly.notes.iter().map(|notes| ("notes", notes.as_bytes())));
         yaml += &secret("nightly-file", None, &data);
@@ -158,8 +157,7 @@ fn secrets(plan: &Plan, authority: &DeploymentCa<'_>) -> Result<String, Error> {
     Ok(yaml)
 }
 
-/// Removes the manifests and certificates of what is no longer wanted, and gives the commands that
-/// do so in the cluster.
+/// Removes obsolete manifests and certificates, and returns the commands that delete their resources from the cluster.
 fn remove_obsolete(
     generated: &Path,
     plan: &Plan,

@@ -1,4 +1,4 @@
-//! Checks a tree against the table: unknown and missing keys, types, and bounds.
+//! Validates a YAML tree against a format's table of keys: unknown and missing keys, types, and bounds.
 
 use crate::diagnostic::{Code, Sink};
 use crate::human::{ByteSize, HumanDuration};
@@ -135,7 +135,7 @@ fn shorten_key(key: &str) -> String {
     crate::render::printable(&key.chars().take(40).collect::<String>())
 }
 
-/// The beginning of a node: what to point at when something is missing in it.
+/// The start of a node, which diagnostics about the whole node point at.
 fn start_span(node: &Node) -> Span {
     match node.entries().first() {
         Some(entry) if !entry.merged => entry.key.span,
@@ -257,7 +257,7 @@ fn check_size(node: &Node, (min, max): (ByteSize, ByteSize), path: &str, sink: &
     }
 }
 
-/// The text of a string, or of a number without a unit, for which the parser has the best hint.
+/// The text of a string or an integer. Integers are included, so that the parser can hint at the missing unit.
 fn unit_text(node: &Node) -> Option<&str> {
     node.string().or_else(|| node.integer().and(node.plain()))
 }

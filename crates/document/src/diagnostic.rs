@@ -1,4 +1,4 @@
-//! Findings about a file: what, where, and what to do about it.
+//! Errors and warnings about an input file, each with its position and a suggested fix.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -92,10 +92,10 @@ pub struct Diagnostic {
     pub length: usize,
     /// What is wrong: a lower-case fragment without a final period.
     pub message: String,
-    /// What to do about it.
+    /// A suggested fix.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
-    /// What another program said about it, line by line: for example, the end of its output.
+    /// Related output of another program, line by line.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub detail: Vec<String>,
     /// The text of the line, with control characters and secrets replaced.
@@ -116,7 +116,7 @@ pub struct Diagnostics {
 // === impl Diagnostics ===
 
 impl Diagnostics {
-    /// Sorts findings about a file. Several targets can share a line; a mistake in it is kept once.
+    /// Sorts and deduplicates findings about a file. Duplicates arise when several targets share a line.
     #[must_use]
     pub fn new(file: &str, mut findings: Vec<Diagnostic>) -> Self {
         findings.sort_by_key(|d| (d.line, d.column, Reverse(d.severity)));
@@ -264,7 +264,7 @@ impl Place {
         hint: Option<&str>,
     ) -> Diagnostic {
         let Self { line, column, length, source } = self.clone();
-        // Both may quote the file.
+        // The message and the hint may both quote the file.
         let (message, hint) = (printable(message), hint.map(printable));
         let detail = Vec::new();
         Diagnostic { severity, code, line, column, length, message, hint, detail, source }

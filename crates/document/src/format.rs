@@ -5,11 +5,11 @@ use crate::table::Object;
 /// A file format.
 #[derive(Debug)]
 pub struct Format {
-    /// Its keys. The table's name, such as `a run file`, is what messages call the file.
+    /// The top-level keys. Messages refer to the file by this object's name, such as `a run file`.
     pub root: &'static Object,
-    /// What `apiVersion` must be.
+    /// The required value of `apiVersion`.
     pub api_version: &'static str,
-    /// What `kind` must be.
+    /// The required value of `kind`.
     pub kind: &'static str,
     /// A hint: which command writes an example.
     pub example: &'static str,

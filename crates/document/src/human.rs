@@ -1,4 +1,4 @@
-//! Values that people write with units.
+//! Human-readable durations and sizes.
 
 mod duration;
 mod size;

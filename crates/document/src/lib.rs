@@ -1,9 +1,9 @@
-//! Reads YAML files that people write, and checks them against a table of keys.
+//! Parses hand-written YAML files, and validates them against a table of keys.
 //!
-//! A [`Format`] is such a table with the `apiVersion` and `kind` of its files. [`parse()`] reads a file in one
-//! pass. It returns what the caller makes of the file, or [`Diagnostics`] with every mistake, its line and
-//! column, and a hint. [`schema()`] makes the JSON schema from the same table. What the values mean is up to
-//! the crate that owns the format: `runfile` for run files, `bundle` for product files.
+//! A [`Format`] is such a table with the `apiVersion` and `kind` of its files. [`parse()`] reads a file in one pass. It
+//! returns the value that the caller builds, or [`Diagnostics`] with every error, its line and column, and a hint.
+//! [`schema()`] generates the JSON schema from the same table. The crate that owns a format interprets its values:
+//! `runfile` for run files, `bundle` for product files.
 //!
 //! This crate does not open files, read the environment, or start processes.
 

@@ -1,4 +1,4 @@
-//! Turns the bytes of a file into a tree, and checks the tree against a format.
+//! Parses a YAML file into a tree, and validates the tree against a format.
 
 use std::borrow::Cow;
 
@@ -11,8 +11,8 @@ use crate::suggest;
 use crate::table::Ty;
 use crate::yaml::{self, Kind, Node, Span};
 
-/// Reads a file of a format. `file_name` is used only in messages. `read` turns the tree into the result,
-/// and may report more mistakes. It can ignore values of the wrong type: they have been reported already.
+/// Parses and validates a file. `file_name` is used only in messages. `read` turns the tree into the result, and may
+/// report further errors. `read` can ignore values of the wrong type, which have already been reported.
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings. If there are only warnings, they are returned with
@@ -71,7 +71,7 @@ pub fn declares_kind(format: &Format, bytes: &[u8]) -> bool {
     kind.is_some_and(|kind| kind.eq_ignore_ascii_case(format.kind))
 }
 
-/// Some editors save text in UTF-16, with a byte order mark.
+/// Converts UTF-16 with a byte order mark, which some editors save, to UTF-8.
 fn to_utf8(bytes: &[u8]) -> Cow<'_, [u8]> {
     let unit: fn([u8; 2]) -> u16 = match bytes {
         [0xff, 0xfe, ..] => u16::from_le_bytes,
@@ -120,8 +120,8 @@ fn load_and_check(format: &Format, text: &str, sink: &mut Sink<'_>) -> Option<No
     Some(root)
 }
 
-/// Whether the file says that it is of this format. If not, the rest is not checked, because every key may
-/// mean something else. A misspelt `apiVersion` or `kind` is accepted here, and reported by the type check.
+/// Whether the file's `apiVersion` and `kind` match the format. If not, the rest is not checked, because every key may
+/// mean something else. A mere misspelling is accepted here, and reported by the type check.
 fn check_version_and_kind(format: &Format, node: &Node, sink: &mut Sink<'_>) -> bool {
     let mut is_match = true;
     for (key, expected) in [("apiVersion", format.api_version), ("kind", format.kind)] {

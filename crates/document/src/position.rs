@@ -1,5 +1,5 @@
-//! Positions in a file. Diagnostics point at them, also those of callers that check what this crate cannot: for
-//! example, whether a kubeconfig that the file names can be read.
+//! Positions in an input file, for diagnostics. Other crates use them too, for example to report that a kubeconfig
+//! named in the file cannot be read.
 
 use multibeam_text::is_unsafe;
 

@@ -1,4 +1,5 @@
-//! Findings as text: the position, the message, the line with carets, and the hint.
+//! Renders errors and warnings about an input file as a compiler does: the position, the message, the source line with
+//! carets, and a hint.
 
 use std::fmt;
 use std::fmt::Write as _;

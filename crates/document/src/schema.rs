@@ -1,4 +1,4 @@
-//! The JSON schema, made from the same table as the type check.
+//! Generates the JSON schema of a YAML format, from the same table of keys that validation uses.
 
 use serde_json::{Map, Value, json};
 
@@ -7,9 +7,8 @@ use crate::format::Format;
 use crate::human::{DURATION_PATTERN, SIZE_PATTERN};
 use crate::table::{AUTO, OFF, Object, Ty};
 
-/// The JSON schema (draft 2020-12) of a format, for editors and for programs that write such files.
-/// It checks less than the parser: not the rules for strings, not the bounds of durations, and nothing that
-/// depends on two values at once.
+/// The JSON schema (draft 2020-12) of a format, for editors and for programs that write such files. The schema is less
+/// strict than the parser: it omits the rules for strings, the bounds of durations, and constraints between values.
 #[must_use]
 pub fn schema(format: &Format, id: &str, title: &str) -> Value {
     let mut root = object_schema(format.root);

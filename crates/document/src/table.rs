@@ -1,14 +1,14 @@
-//! The format as data: one table for both the type check and the JSON schema, so that the two
-//! cannot contradict each other.
+//! Describes a YAML format as a table of keys. Both validation and the JSON schema use this table, so that they cannot
+//! disagree.
 
 use crate::human::{ByteSize, HumanDuration};
 
 /// A mapping with known keys.
 #[derive(Debug)]
 pub struct Object {
-    /// What messages call it, with an article: `a cluster`.
+    /// The name in messages, with an article: `a cluster`.
     pub name: &'static str,
-    /// What it is for.
+    /// The description in the JSON schema.
     pub doc: &'static str,
     /// Its keys, in the order in which messages list them.
     pub fields: &'static [Field],
@@ -32,16 +32,16 @@ pub struct Field {
 /// Keys that users choose themselves.
 #[derive(Debug)]
 pub struct Extra {
-    /// What the keys may look like.
+    /// The rule for the keys.
     pub keys: KeyRule,
     /// The type of their values.
     pub value: Ty,
 }
 
-/// What a key that users choose may look like.
+/// The allowed syntax of a user-defined key.
 #[derive(Debug)]
 pub struct KeyRule {
-    /// What such a key is called: `a label`.
+    /// The name of such a key in messages: `a label`.
     pub what: &'static str,
     /// The rule as a regular expression, for the schema.
     pub pattern: &'static str,
@@ -51,12 +51,12 @@ pub struct KeyRule {
     pub allows: fn(&str) -> bool,
 }
 
-/// What a string may contain.
+/// A constraint on a string value.
 #[derive(Debug)]
 pub struct Rule {
-    /// What it is called, with an article: `an e-mail address`.
+    /// The name of a valid value in messages, with an article: `an e-mail address`.
     pub what: &'static str,
-    /// What to write instead, for the hint.
+    /// The hint for an invalid value.
     pub hint: &'static str,
     /// The check.
     pub allows: fn(&str) -> bool,
@@ -77,30 +77,30 @@ pub enum Ty {
     Bool,
     /// A whole number within bounds (inclusive).
     Int {
-        /// The smallest.
+        /// The minimum.
         min: i64,
-        /// The largest.
+        /// The maximum.
         max: i64,
     },
     /// A duration within bounds (inclusive).
     Duration {
-        /// The smallest.
+        /// The minimum.
         min: HumanDuration,
-        /// The largest.
+        /// The maximum.
         max: HumanDuration,
     },
     /// A duration within bounds (inclusive), or `off`.
     DurationOrOff {
-        /// The smallest.
+        /// The minimum.
         min: HumanDuration,
-        /// The largest.
+        /// The maximum.
         max: HumanDuration,
     },
     /// A size within bounds (inclusive).
     Size {
-        /// The smallest.
+        /// The minimum.
         min: ByteSize,
-        /// The largest.
+        /// The maximum.
         max: ByteSize,
     },
     /// One of a few words.
@@ -109,16 +109,16 @@ pub enum Ty {
     List {
         /// The type of its items.
         item: &'static Ty,
-        /// The fewest items.
+        /// The minimum number of items.
         min: usize,
     },
     /// A mapping.
     Object(&'static Object),
     /// A whole number within bounds (inclusive), or `auto`.
     IntOrAuto {
-        /// The smallest.
+        /// The minimum.
         min: i64,
-        /// The largest.
+        /// The maximum.
         max: i64,
     },
 }

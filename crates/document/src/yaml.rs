@@ -1,7 +1,7 @@
 //! YAML as a tree in which every node has its position in the file.
 //!
-//! `conformance` has a reader of its own: it has to read a PRODUCT.yaml as the CNCF's bot does, which is by
-//! libyaml's rules and not by those of YAML 1.2.
+//! The `conformance` crate has a separate YAML reader, because it must parse PRODUCT.yaml as the CNCF's verification
+//! bot does: by libyaml's rules instead of YAML 1.2.
 
 mod entries;
 mod hint;

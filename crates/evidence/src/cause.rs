@@ -1,7 +1,8 @@
-//! Finds the cause of a failure in its evidence.
+//! Finds the cause of a spec's failure in the evidence from its cluster.
 //!
-//! Something that was wrong at the same time is not yet a cause. The failure has to fit it: the spec has waited in
-//! vain for the pod that was held up, or has run into what the probe found broken, on a node that it used.
+//! A fault that merely coincides with a failure is not its cause. The failure must match the fault: for example, the
+//! spec timed out waiting for the blocked pod, or it used a node on which the probe (test pods that check the cluster)
+//! found a network fault.
 
 mod probe_faults;
 mod requirements;
@@ -21,26 +22,27 @@ use crate::signs::{self, PrintedEvent, Sign};
 use crate::titles::{self, Title};
 use crate::{SECOND, compile_regex};
 
-/// Finds in a message that a spec has timed out.
+/// Matches failure messages that indicate a timeout.
 pub static TIMEOUT_MESSAGE: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(
         r"(?i)timed out|timeout|deadline|wait|gave up|pending|not (?:running|ready|available|started)|never became|failed to (?:start|run|become)",
     )
 });
 
-/// Finds that admission has refused an object, and who did.
+/// A pattern for admission rejections, including the name of the rejecting policy or webhook.
 pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" denied the request|(?:exceeded|failed) quota|unable to validate against any|ValidatingAdmissionPolicy '[^']+' with binding"#;
 
-/// Finds the names of specs that have objects refused on purpose, but not the message of a refusal.
+/// A pattern for the names of specs that provoke admission rejections on purpose. It does not match a rejection
+/// message.
 pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
 
-/// How often the log of a spec has to show a refusal that its message does not.
+/// How many rejections a spec's log must show if its failure message shows none.
 const MIN_REJECTIONS: usize = 5;
 
 static ADMISSION_REJECTION: LazyLock<Regex> = LazyLock::new(|| compile_regex(REFUSED));
 static ADMISSION_SPEC: LazyLock<Regex> = LazyLock::new(|| compile_regex(TESTS_ADMISSION));
 
-/// Finds the names of specs that fill, taint, or stop nodes on purpose.
+/// Matches the names of specs that fill, taint, or stop nodes on purpose.
 static STRAINS_NODES: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(r"\[sig-scheduling\]|\[Disruptive\]|ResourceQuota|Eviction|Taint|evicted")
 });
@@ -54,11 +56,11 @@ enum MatchStrength {
     Consequence,
     /// The failure shows the symptom of the fault.
     Symptom,
-    /// The failure shows a symptom that would be taken for another fault.
+    /// The failure shows the symptom of a root cause, which would otherwise be mistaken for another fault.
     RootCause,
 }
 
-/// What the report of a failed spec says.
+/// The failure as the spec's report describes it.
 #[derive(Clone, Copy, Debug)]
 pub struct ReportedFailure<'a> {
     /// The message of the failure.
@@ -74,31 +76,32 @@ pub struct ReportedFailure<'a> {
 pub struct ProvenCause {
     /// A key that all failures with this cause share.
     pub key: String,
-    /// What is wrong.
+    /// A headline for the fault.
     pub title: String,
-    /// What to do.
+    /// How to fix the fault.
     pub advice: String,
     /// The observation that shows the fault.
     pub proof: String,
-    /// The nodes that have the fault; empty if it is not a matter of certain nodes.
+    /// The affected nodes; empty if the fault is not specific to any.
     pub nodes: Vec<String>,
 }
 
-/// All that workers have seen of a failed spec and of its cluster, also after the failure.
+/// Everything that workers observed about a failed spec and its cluster, including after the failure.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub struct FailureObservations<'a> {
     pub spec: &'a Spec,
     pub cluster: &'a Evidence,
-    /// What the spec's own objects show.
+    /// The unmet requirements that the spec's own objects show.
     pub unmet: &'a [UnmetNeed],
-    /// The checkups of the cluster, the oldest first.
+    /// The results of the cluster's requirement checks, oldest first.
     pub checkups: &'a [Checkup],
-    /// What was still suspected of the cluster at the end. A check that has passed meanwhile may only have been slow.
+    /// The problems still suspected at the end. A check that has since passed may only have been slow.
     pub suspicions: Option<&'a Suspicions>,
 }
 
-/// The cause of the failure of the spec with this name, from all sources. This is the one place that ranks them.
+/// The cause of the named spec's failure. Only this function ranks the sources of evidence: signs (known patterns in
+/// messages and events), obstacles (reasons why objects are stuck), unmet cluster requirements, and probe results.
 #[doc(hidden)]
 #[must_use]
 pub fn explain_failure(
@@ -111,7 +114,7 @@ pub fn explain_failure(
     if observed.is_some_and(|observed| may_be_crowded_out_by_probe(failure, observed)) {
         return None;
     }
-    // The watch of a cluster says more than the events that the spec has printed.
+    // Watched objects are more informative than the events that the spec printed.
     let is_watched = observed.is_some_and(|observed| !observed.spec.namespaces.is_empty());
     let sign = signs::find(spec_name, failure.message, if is_watched { &[] } else { events });
     if is_kubernetes && is_disruptive(spec_name) && sign.is_some_and(Sign::is_of_control_plane) {
@@ -128,7 +131,8 @@ pub fn explain_failure(
     let unmet = observed.unmet.iter().cloned().chain(unmet_in_log(failure.log, observed.spec));
     let unmet: Vec<UnmetNeed> = unmet.filter(applies).collect();
     let observed = FailureObservations { unmet: &unmet, ..observed };
-    // What the message states gives way only to a need whose symptom the failure shows.
+    // A cause that the failure message states takes precedence over an unmet requirement, unless the failure shows that
+    // requirement's symptom.
     let min_strength =
         if sign.is_some() { MatchStrength::Symptom } else { MatchStrength::Dependency };
     requirements::find_cause(failure, observed, MatchStrength::RootCause)
@@ -140,7 +144,7 @@ pub fn explain_failure(
         .or_else(|| suspected::find_likely_cause(failure, observed))
 }
 
-/// Whether a spec has lacked places for its pods while a probe had some.
+/// Whether the spec lacked pod capacity while a probe's pods used some.
 fn may_be_crowded_out_by_probe(
     failure: ReportedFailure<'_>,
     observed: FailureObservations<'_>,
@@ -152,7 +156,8 @@ fn may_be_crowded_out_by_probe(
         && messages.any(|text| text.contains("OutOfpods") || text.contains("Too many pods"))
 }
 
-/// What the output of a failed container shows. Kubernetes' suite copies it into its log before it deletes the pod.
+/// Finds an unmet requirement in a failed container's output, which Kubernetes' suite copies into its log before it
+/// deletes the pod.
 fn unmet_in_log(log: &str, spec: &Spec) -> Option<UnmetNeed> {
     static CONTAINER_OUTPUT: LazyLock<Regex> = LazyLock::new(|| {
         compile_regex(r#"Output of node \S+ pod "([^"]+)" container \S+ ((?:.+\n)*)"#)
@@ -163,8 +168,8 @@ fn unmet_in_log(log: &str, spec: &Spec) -> Option<UnmetNeed> {
     })
 }
 
-/// Finds a pod that the watch has seen, and that its spec then missed. Conformance specs do not miss the pods that they
-/// have deleted themselves.
+/// Finds a pod that the watch saw, and that the spec then reported as not found. Conformance specs do not fail over
+/// pods that they deleted themselves.
 fn vanished_pod(failure: ReportedFailure<'_>, spec: &Spec) -> Option<ProvenCause> {
     let is_not_found = |name| failure.message.contains(&format!("pods \"{name}\" not found"));
     let pod = spec.pods.iter().find(|pod| is_not_found(&pod.name))?;
@@ -176,7 +181,7 @@ fn vanished_pod(failure: ReportedFailure<'_>, spec: &Spec) -> Option<ProvenCause
         .then(|| cause_with_title(titles::PODS_DELETED, proof, ""))
 }
 
-/// Finds refusals by admission in the log: a spec that tries again until it gives up has the reason only there.
+/// Finds admission rejections in the log. A spec that retries until it gives up has the reason only there.
 fn repeated_rejection(name: &str, failure: ReportedFailure<'_>) -> Option<ProvenCause> {
     let mut rejections = failure.log.lines().filter(|line| ADMISSION_REJECTION.is_match(line));
     let is_repeated = rejections.nth(MIN_REJECTIONS - 1).is_some();
@@ -184,8 +189,8 @@ fn repeated_rejection(name: &str, failure: ReportedFailure<'_>) -> Option<Proven
         .then(|| cause_with_title(titles::POLICIES, String::new(), ""))
 }
 
-/// The cause of a failure in pods, nodes, or the network. `cluster` has all that was seen of its cluster, also after
-/// the failure.
+/// Finds a cause in pods, nodes, or the network. `cluster` has all evidence from the cluster, including after the
+/// failure.
 #[must_use]
 pub fn cause(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> Option<ProvenCause> {
     let timed_out = TIMEOUT_MESSAGE.is_match(failure.message);
@@ -202,7 +207,7 @@ pub fn cause(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> O
             && lasted_until_failure
             && let Some(title) = obstacle_title(obstacle, &spec.name)
         {
-            // The loss of a node says more than what it did to one pod.
+            // A node outage is a more useful cause than its effect on one pod.
             if lost_node.is_some() && matches!(obstacle.kind, Kind::NodeNotReady | Kind::NoKubelet)
             {
                 return lost_node;
@@ -228,7 +233,7 @@ fn lost_node(failure: ReportedFailure<'_>, spec: &Spec, cluster: &Evidence) -> O
         .then(|| cause_with_title(titles::NODES, proof, &outage.node))
 }
 
-/// The cause that an obstacle is for a spec with this name, if it is one.
+/// The title of the cluster fault that an obstacle indicates for the named spec, if any.
 #[must_use]
 pub fn obstacle_title(obstacle: &Obstacle, spec: &str) -> Option<Title> {
     let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| obstacle.detail.contains(phrase));

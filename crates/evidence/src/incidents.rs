@@ -1,4 +1,4 @@
-//! Notes when nodes and system pods go wrong.
+//! Records incidents: nodes that are not ready, and system pods that restart or are not ready.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +10,10 @@ use serde_json::{Value, json};
 use crate::record::{Incident, IncidentKind};
 use crate::{SECOND, container_statuses, json_items, json_str, name, status_condition};
 
-/// How many incidents are kept. The oldest that are over give way.
+/// How many incidents are kept. The oldest resolved ones are evicted first.
 const MAX_INCIDENTS: usize = 500;
 
-/// A pod that is not ready for a shorter time is no incident: every new pod needs a moment.
+/// How long a pod must be unready to count as an incident, in nanoseconds. Every new pod is unready for a moment.
 const MIN_UNREADY_TIME: i64 = 15 * SECOND;
 
 /// The nodes and system pods of a cluster, and what went wrong with them.
@@ -97,7 +97,7 @@ impl SystemHealth {
         self.incidents.iter().filter(move |incident| !is_brief(incident, now))
     }
 
-    /// Begins or ends an incident.
+    /// Opens or updates an incident if there is a `problem`, and otherwise closes it.
     fn update_incident(
         &mut self,
         kind: IncidentKind,

@@ -1,12 +1,12 @@
-//! What a cluster shows about a spec, and what follows from it.
+//! Records the cluster state around a spec, and infers from it why the spec is slow or has failed.
 //!
 //! ```text
 //! watch ──▶ Store ──▶ Snapshot ──▶ obstacles ──▶ the note on a spec that waits
 //!                        └───────▶ Evidence (evidence.json) ──▶ cause
 //! ```
 //!
-//! This crate opens no file and reads no clock. All times are those of the worker, which are also those in the
-//! reports of its suite processes. No cause is better than a false one.
+//! This crate opens no file and reads no clock. All times come from the worker's clock, like the times in spec reports.
+//! When in doubt, it reports no cause.
 
 pub mod cause;
 mod compat;

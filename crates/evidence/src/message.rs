@@ -1,4 +1,4 @@
-//! Shortens the objects that failure messages print as a whole to the lines that matter.
+//! Condenses the Kubernetes objects that are dumped in failure messages to their relevant fields.
 
 use std::borrow::Cow;
 use std::sync::LazyLock;
@@ -28,7 +28,7 @@ static GO_FIELD: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// The message with only the name, the node, and the state of each object that it prints.
+/// Reduces each object dumped in `message` to its name, node, and state.
 #[must_use]
 pub fn fold(message: &str) -> Cow<'_, str> {
     if !message.contains("metadata:") && !message.contains("ManagedFields:") {
@@ -67,7 +67,7 @@ fn fold_yaml(object: &[&str]) -> Vec<String> {
             metadata_indent = object.get(index + 1).map(|next| indent(next));
         } else if (is_name || YAML_FIELD.is_match(text)) && kept.len() < MAX_LINES {
             let text = text.trim_start_matches("- ");
-            // A long text goes on in the next lines.
+            // A long value continues on the next lines.
             let depth = line.len() - line.trim_start_matches([' ', '-']).len();
             let continuation = object[index + 1..]
                 .iter()

@@ -1,4 +1,5 @@
-//! What the objects of a failed spec say of themselves. The ids are those of the table of needs.
+//! Infers unmet cluster requirements from the status of a failed spec's Kubernetes objects. Ids such as `preemption`
+//! refer to [`NEEDS`], the table of cluster features that specs require.
 
 use multibeam_probe::admission;
 use multibeam_probe::needs::{NEEDS, UnmetNeed};
@@ -10,13 +11,13 @@ use crate::record::Pod;
 use crate::snapshot::{Object, Snapshot};
 use crate::{SECOND, container_statuses, json_items, json_str, name, status_condition};
 
-/// A healthy cluster has dealt with an object after so many seconds.
+/// A healthy cluster has reconciled an object within this many seconds.
 pub const MAX_RECONCILE_SECONDS: i64 = 25;
 
 /// The taint with which specs have their pods evicted.
 const EVICTING_TAINT: &str = "kubernetes.io/e2e-evict-taint-key";
 
-/// What the pods of a spec show, also those that it has deleted.
+/// The unmet requirements that a spec's pods show, including deleted pods.
 #[must_use]
 pub fn unmet_requirements_in_pods(snapshot: &Snapshot) -> Vec<UnmetNeed> {
     let mut problems = Vec::new();
@@ -37,7 +38,7 @@ pub fn unmet_requirements_in_pods(snapshot: &Snapshot) -> Vec<UnmetNeed> {
     problems
 }
 
-/// What the output of a container shows, if its pod has failed or does not get ready.
+/// The unmet requirement that a container's output shows, if its pod has failed or does not become ready.
 pub fn unmet_requirement_in_output(pod: &Pod, output: &str) -> Option<UnmetNeed> {
     let mut state = pod.state.split(", ").filter(|part| !part.contains("restart"));
     if state.all(|part| ["Running", "Succeeded"].contains(&part)) {
@@ -50,7 +51,7 @@ pub fn unmet_requirement_in_output(pod: &Pod, output: &str) -> Option<UnmetNeed>
     })
 }
 
-/// The id of the need and the proof, if a pod was not placed, kept, or evicted as it should be.
+/// The requirement id and the proof, if a pod was not scheduled, kept, or evicted as it should be.
 fn placement_fault(pod: &Object, snapshot: &Snapshot) -> Option<(&'static str, String)> {
     let (spec, status) = (&pod.value["spec"], &pod.value["status"]);
     let disruption = status_condition(&pod.value, "DisruptionTarget");
@@ -93,7 +94,7 @@ fn reason_and_message(state: &Value) -> String {
     format!("{}: {}", json_str(&state["reason"]), json_str(&state["message"]))
 }
 
-/// The id of the need and the proof, if the kubelet could not run a pod as it was asked to.
+/// The requirement id and the proof, if the kubelet could not run a pod as specified.
 fn kubelet_complaint(pod: &Value) -> Option<(&'static str, String)> {
     if json_str(&pod["status"]["message"]).starts_with("Pod was rejected") {
         let id = if pod["status"]["reason"] == "OutOfpods" { "node-full" } else { "pods-accepted" };
@@ -121,8 +122,8 @@ fn kubelet_complaint(pod: &Value) -> Option<(&'static str, String)> {
         .map(|resize| ("resizes", reason_and_message(resize)))
 }
 
-/// What an object shows that was read just after the failure. `reconcile_cutoff` is the time [`MAX_RECONCILE_SECONDS`] ago in the
-/// notation of objects, and `manager_suffix` the mark of the suite process.
+/// The unmet requirement shown by an object that was read just after the failure. `reconcile_cutoff` is the RFC 3339
+/// time [`MAX_RECONCILE_SECONDS`] ago, and `manager_suffix` ends the suite process's field manager name.
 #[must_use]
 pub fn unmet_requirement_in_object(
     object: &Value,

@@ -1,4 +1,4 @@
-//! Finds what holds up the objects of a spec.
+//! Finds obstacles: the reasons why a spec's pods, controllers, and Services are stuck.
 
 use std::sync::LazyLock;
 
@@ -16,10 +16,10 @@ use crate::{
     SECOND, compile_regex, container_statuses, json_items, json_str, name, status_condition,
 };
 
-/// What is over sooner than this is part of a normal start.
+/// How old an object must be to count as stuck, in nanoseconds. Shorter delays are part of a normal start.
 const MIN_OBSTACLE_AGE: i64 = 15 * SECOND;
 
-/// A pod that nobody has looked at may only be in a queue for this long.
+/// A pod that the scheduler or kubelet has not touched may merely be queued for up to this long.
 const MAX_QUEUE_TIME: i64 = 25 * SECOND;
 
 /// The images that specs of Kubernetes use because they do not exist, or cannot be pulled without a login.
@@ -29,14 +29,14 @@ pub static MISSING_IMAGE: LazyLock<Regex> = LazyLock::new(|| {
     )
 });
 
-/// What a scheduler says when the nodes are the reason, and not the pod.
+/// Matches scheduler messages that blame the nodes, and not the pod.
 static NO_NODE_CAPACITY: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(
         r"Insufficient (?:cpu|memory|pods|ephemeral-storage)|Too many pods|untolerated taint|were unschedulable|no nodes available",
     )
 });
 
-/// What holds up the objects of a spec, or did so until they were deleted. What says most comes first.
+/// The obstacles of a spec's objects, including deleted ones. The most informative comes first.
 #[must_use]
 pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
     let mut result = Vec::new();
@@ -85,7 +85,7 @@ pub fn obstacles(snapshot: &Snapshot) -> Vec<Obstacle> {
     result
 }
 
-/// What holds up a pod of this age.
+/// The obstacle of a pod that is `age` nanoseconds old.
 fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, String)> {
     let (status, node) = (&pod["status"], snapshot.nodes.get(json_str(&pod["spec"]["nodeName"])));
     let (phase, reason) = (json_str(&status["phase"]), json_str(&status["reason"]));
@@ -126,7 +126,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
         let unhealthy = unhealthy.filter(|_| status_condition(pod, "Ready")["status"] != "True")?;
         return Some((Kind::NotReady, json_str(&unhealthy["message"]).to_owned()));
     }
-    // The last thing that the kubelet has said about it.
+    // The kubelet's latest event about the pod.
     let last = events
         .iter()
         .rfind(|event| event["reason"] != "Scheduled" && event["reason"] != "FailedScheduling");
@@ -138,7 +138,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
         "FailedCreatePodSandBox" if lacks_sandbox_image(message) => Kind::Image,
         "FailedCreatePodSandBox" if is_network => Kind::Network,
         "FailedCreatePodSandBox" | "FailedCreatePodContainer" => Kind::Runtime,
-        // Specs leave these out on purpose.
+        // Some specs mount missing objects on purpose.
         "FailedMount" if message.ends_with("not found") || message.contains("non-existent") => {
             Kind::Other
         }
@@ -161,7 +161,7 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
     ))
 }
 
-/// A pod does not end while a container runs that admission has added.
+/// Detects a pod that cannot finish, because a container injected by admission is still running.
 fn lingering_sidecar(pod: &Value, admission_changes: &[Change]) -> Option<(Kind, String)> {
     let is_added = |container: &&Value| {
         let field = format!("spec.containers[{}]", json_str(&container["name"]));
@@ -204,7 +204,7 @@ fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, Str
             let cause = messages
                 .find(|event_text| event_text.starts_with("Failed to pull image"))
                 .unwrap_or(message);
-            // It may be the image of a volume.
+            // Prefer the image that the event names, which may belong to a volume instead of the container.
             let named = cause
                 .strip_prefix("Failed to pull image \"")
                 .and_then(|rest| rest.split('"').next());
@@ -235,7 +235,7 @@ fn container_obstacle(container: &Value, events: &[&Value]) -> Option<(Kind, Str
     })
 }
 
-/// A command that is not in the image is a matter of the spec.
+/// A command that is missing from the image is the spec's problem, not the runtime's.
 fn start_error_obstacle(message: &str) -> (Kind, String) {
     let kind = if message.contains("exec: \"") { Kind::Other } else { Kind::Runtime };
     (kind, format!("cannot start a container: {message}"))

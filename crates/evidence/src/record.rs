@@ -1,4 +1,4 @@
-//! `evidence.json`: what a worker has seen of a cluster, and of one failed spec.
+//! The format of `evidence.json`: a worker's observations of a cluster, and of one failed spec.
 
 use multibeam_model::Timestamp;
 use multibeam_probe::ProbeDiagnosis;
@@ -11,13 +11,13 @@ pub use crate::compat::record_names::*;
 /// The version of the format.
 pub const FORMAT: u32 = 1;
 
-/// The folder below a target's results that has a folder for each failure.
+/// The directory in a target's results that has a subdirectory for each failure.
 pub const EVIDENCE_DIR: &str = "evidence";
 
-/// The name of the summary in the folder of a failure.
+/// The name of the summary file in a failure's directory.
 pub const EVIDENCE_FILE: &str = "evidence.json";
 
-/// What was seen of a cluster and of a failed spec: the content of [`EVIDENCE_FILE`].
+/// Observations of a cluster and of a failed spec: the content of [`EVIDENCE_FILE`].
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Evidence {
@@ -28,29 +28,29 @@ pub struct Evidence {
     /// The failed spec, unless this is only about the cluster.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub spec: Option<Spec>,
-    /// What went wrong with nodes and system pods.
+    /// Problems with nodes and system pods.
     pub incidents: Vec<Incident>,
-    /// The probes so far.
+    /// The results so far of the probes: test pods that check the cluster's health.
     pub probes: Vec<ProbeDiagnosis>,
 }
 
-/// The keys of the file that say which needs of specs were unmet.
+/// The part of the file that lists unmet cluster requirements.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RequirementEvidence {
-    /// What the failed spec's own objects and namespace show.
+    /// The unmet requirements that the failed spec's own objects and namespace show.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unmet: Vec<UnmetNeed>,
-    /// The checkups of the cluster so far.
+    /// The results of the cluster's requirement checks so far.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub checkups: Vec<Checkup>,
-    /// What a probe has suspected last, if one ever has.
+    /// The latest unconfirmed problems from a probe, if there ever were any.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicions: Option<Suspicions>,
 }
 
-/// All keys of the file.
+/// The whole file.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct EvidenceFile {
@@ -60,27 +60,27 @@ pub struct EvidenceFile {
     pub needs: RequirementEvidence,
 }
 
-/// What a failed spec had in the cluster.
+/// A failed spec and its objects in the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Spec {
     /// The full text of the spec.
     pub name: String,
-    /// When the spec began.
+    /// When the spec started.
     pub from: Timestamp,
     /// When the spec ended.
     pub to: Timestamp,
     /// The spec's namespaces; none if the cluster could not be watched.
     pub namespaces: Vec<String>,
-    /// The spec's pods, also those that it has deleted.
+    /// The spec's pods, including deleted ones.
     pub pods: Vec<Pod>,
     /// The spec's Services.
     pub services: Vec<Service>,
-    /// What held its pods up at the end.
+    /// The reasons why its objects were stuck at the end.
     pub obstacles: Vec<Obstacle>,
-    /// The other files in the folder of the failure.
+    /// The other files in the failure's directory.
     pub files: Vec<String>,
-    /// What could not be collected, and why.
+    /// One message for each piece of evidence that could not be collected.
     pub gaps: Vec<String>,
 }
 
@@ -107,22 +107,22 @@ pub struct Service {
     pub endpoints: usize,
 }
 
-/// Something that has held up an object for a while.
+/// A reason why an object has been stuck for a while.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Obstacle {
-    /// What holds the object up.
+    /// The category of the obstacle.
     pub kind: ObstacleKind,
     /// The object, such as `pod web-0`.
     pub object: String,
     /// The object's node; empty if it has none.
     pub node: String,
-    /// What the cluster says about the obstacle.
+    /// The message from the object's status or events.
     pub detail: String,
     /// When the obstacle was last seen.
     pub until: Timestamp,
 }
 
-/// What holds up an object. Those that say most come first.
+/// Why an object is stuck, ordered from most to least informative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ObstacleKind {
@@ -132,13 +132,13 @@ pub enum ObstacleKind {
     NoKubelet,
     /// No scheduler has looked at the pod.
     NoScheduler,
-    /// No node has room for the pod, or takes pods at all.
+    /// No node has capacity for the pod, or accepts pods at all.
     NoNode,
     /// The kubelet has evicted or refused the pod.
     Evicted,
     /// The pod gets no network.
     Network,
-    /// The runtime cannot make the pod's sandbox or containers.
+    /// The runtime cannot create the pod's sandbox or containers.
     Runtime,
     /// An image cannot be pulled.
     Image,
@@ -150,7 +150,7 @@ pub enum ObstacleKind {
     Refused,
     /// The pod runs, and its readiness probe fails.
     NotReady,
-    /// Anything else, and what specs bring about on purpose.
+    /// Anything else, including conditions that specs cause on purpose.
     #[serde(other)]
     Other,
 }
@@ -158,7 +158,7 @@ pub enum ObstacleKind {
 /// Something that went wrong with a node or a system pod.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Incident {
-    /// What went wrong.
+    /// The category of the incident.
     pub kind: IncidentKind,
     /// The node.
     pub node: String,
@@ -166,13 +166,13 @@ pub struct Incident {
     pub pod: String,
     /// When the incident was noticed.
     pub from: Timestamp,
-    /// When the incident was over, if it was. A restart takes no time.
+    /// When the incident ended; `None` if it is ongoing. A restart has no duration.
     pub to: Option<Timestamp>,
-    /// What the cluster said.
+    /// The message from the node's or pod's status.
     pub detail: String,
 }
 
-/// What went wrong with a node or a system pod.
+/// The kinds of problems with a node or a system pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum IncidentKind {
@@ -184,7 +184,7 @@ pub enum IncidentKind {
     Restart,
 }
 
-/// Why a file is not evidence that can be used.
+/// Why an evidence file cannot be read.
 #[derive(Debug, thiserror::Error)]
 pub enum EvidenceReadError {
     /// The file is damaged.
@@ -223,7 +223,7 @@ impl Evidence {
         }
     }
 
-    /// Adds what was seen of the same cluster at another time, or by another worker.
+    /// Merges observations of the same cluster from another time or another worker.
     pub fn add(&mut self, other: &Self) {
         for incident in &other.incidents {
             // Two workers notice the same thing at slightly different times.

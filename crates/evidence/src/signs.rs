@@ -1,5 +1,5 @@
-//! Causes that show in messages and events, whatever the spec says about them. They bring together failures that
-//! have different messages but the same origin. No cause is better than a false one.
+//! Signs are patterns in failure messages and Kubernetes events that identify a known cause. They group failures that
+//! have different messages but the same origin. Reporting no cause is preferred to reporting a false one.
 
 use std::sync::LazyLock;
 
@@ -18,22 +18,22 @@ pub struct PrintedEvent<'a> {
     pub message: &'a str,
 }
 
-/// A known cause.
+/// A known cause, and the patterns that identify it.
 #[derive(Debug)]
 pub struct Sign {
-    /// What is wrong.
+    /// A headline for the cause.
     pub title: &'static str,
     /// Where to look.
     pub advice: &'static str,
-    /// Finds the sign in a message.
+    /// The pattern for a failure message.
     message: &'static str,
-    /// Finds the sign in an event, as `REASON: MESSAGE`.
+    /// The pattern for an event, formatted as `REASON: MESSAGE`.
     event: &'static str,
-    /// Finds, in a message or in the name of a spec, that it is another cause, or what the spec is about.
+    /// A pattern that rules the sign out if it matches the message or the spec's name: either the cause is different,
+    /// or the spec provokes the error on purpose.
     unless: &'static str,
 }
 
-/// A pattern that finds nothing.
 const NEVER_MATCHES: &str = r"[^\s\S]";
 
 const ETCD_TITLE: &str = "etcd did not answer";
@@ -116,7 +116,7 @@ static SIGNS: [Sign; 26] = [
         advice: "Check that the token or certificate in the kubeconfig lasts for the whole run.",
         message: r"(?m)(?:^\s*|: )Unauthorized$|must be logged in to the server",
         event: NEVER_MATCHES,
-        // A kubelet or a registry has refused somebody else, or the spec has other credentials.
+        // A kubelet or a registry rejected another client, or the spec uses other credentials.
         unless: r"(?i)upgrade|pods/log|\blogs?\b|\bexec\b|pull|\[sig-auth\]|Aggregator|webhook",
     },
     Sign {
@@ -152,7 +152,7 @@ static SIGNS: [Sign; 26] = [
         advice: "Check the API server and its load balancer at that time.",
         message: r#"(?:Get|Post|Put|Patch|Delete|Head) "https://[^"]*/(?:apis?|version|openapi)(?:[/?][^"]*)?": (?:dial tcp [^\n]*(?:connection refused|no route to host|i/o timeout)|EOF|http2: client connection lost|net/http: TLS handshake timeout)"#,
         event: NEVER_MATCHES,
-        // The API server has answered, and tells of something behind it.
+        // The API server did answer, with an error from a backend.
         unless: r#"Error from server|Internal error occurred|error trying to reach service|missing response from|an error on the server|/proxy[^"]*": EOF"#,
     },
     Sign {
@@ -173,7 +173,8 @@ static SIGNS: [Sign; 26] = [
         title: "Names could not be resolved",
         advice: "Check the cluster's DNS service, and the network between it and the pods.",
         message: r"lookup [^\s:]+(?: on [^\s]+)?: (?:no such host|server misbehaving|i/o timeout|Temporary failure)|connection timed out; no servers could be reached|Temporary failure in name resolution",
-        // Events come from nodes, and requests to the API server from the suite. Neither asks the cluster's DNS.
+        // Nodes (the source of events) and the suite's own API requests do not use cluster DNS, so their lookup errors
+        // do not count.
         event: NEVER_MATCHES,
         unless: r#""https://[^"]*/(?:apis?|version|openapi|v2)(?:[/?][^"]*)?": dial tcp: lookup"#,
     },
@@ -198,7 +199,7 @@ static SIGNS: [Sign; 26] = [
         event: REFUSED,
         unless: TESTS_ADMISSION,
     },
-    // Apart from a missing right, only admission forbids an object.
+    // A "forbidden" error comes from admission, unless it is about a missing RBAC permission.
     Sign {
         title: titles::POLICIES.0,
         advice: titles::POLICIES.1,
@@ -241,7 +242,7 @@ static COMPILED_SIGNS: LazyLock<Vec<(&'static Sign, [Regex; 3])>> = LazyLock::ne
 // === impl Sign ===
 
 impl Sign {
-    /// Whether the suite itself got no answer. Then it does not matter how its pods were.
+    /// Whether the API server or etcd did not answer the suite. The state of the spec's pods is then irrelevant.
     #[must_use]
     pub fn is_of_control_plane(&self) -> bool {
         [ETCD_TITLE, API_SERVER_TITLE].contains(&self.title)
@@ -254,8 +255,8 @@ pub fn all() -> impl Iterator<Item = &'static Sign> {
     SIGNS.iter()
 }
 
-/// The sign in the failure of the spec with this name. The message says more than the events, which only explain that
-/// a spec has timed out.
+/// The sign that matches the named spec's failure. The message takes precedence. Events are used only to explain a
+/// timeout.
 #[doc(hidden)]
 #[must_use]
 pub fn find(name: &str, message: &str, events: &[PrintedEvent<'_>]) -> Option<&'static Sign> {
@@ -277,7 +278,7 @@ pub fn find(name: &str, message: &str, events: &[PrintedEvent<'_>]) -> Option<&'
     matched.map(|(sign, _)| *sign)
 }
 
-/// The events that their pods did not get past, and that the spec did not mean, each as `REASON: MESSAGE`.
+/// The events that their pods did not recover from, and that the spec did not provoke, each as `REASON: MESSAGE`.
 fn unresolved_events(events: &[PrintedEvent<'_>]) -> Vec<String> {
     let intentional =
         Vec::from_iter(events.iter().filter(|event| MISSING_IMAGE.is_match(event.message)));

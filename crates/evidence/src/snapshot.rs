@@ -1,4 +1,4 @@
-//! The objects of one spec at one time.
+//! A snapshot of the Kubernetes objects in one spec's namespaces.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::record::{Pod, Service};
 use crate::{container_statuses, json_items, json_str, name, status_condition};
 
-/// The objects of one spec at one time. They still have their secrets.
+/// The objects of one spec at one time. Secrets in them are not redacted yet.
 #[derive(Clone, Debug, Default)]
 pub struct Snapshot {
     /// When the snapshot was taken.
@@ -28,13 +28,13 @@ pub struct Snapshot {
     pub(crate) events: Vec<Value>,
 }
 
-/// An object in its last state before its deletion began.
+/// An object in its last state before its deletion started.
 #[derive(Clone, Debug)]
 pub(crate) struct Object {
     pub(crate) value: Value,
     pub(crate) first_seen: Timestamp,
     pub(crate) deleted: Option<Timestamp>,
-    /// What admission has added, if the object is a pod.
+    /// The changes made by mutating admission, if the object is a pod.
     pub(crate) admission_changes: Vec<Change>,
 }
 
@@ -53,7 +53,8 @@ pub struct LogSource {
 
 impl Snapshot {
     pub(crate) fn sort_events(&mut self) {
-        // Their times have only seconds, and their names end with the nanoseconds of the first one.
+        // Event times have a resolution of seconds. Break ties by the name's suffix, which is the first occurrence in
+        // nanoseconds.
         let order = |event: &Value| name(event).rsplit('.').next().unwrap_or_default().to_owned();
         self.events.sort_by_cached_key(|event| {
             (last_occurrence(event).get(..19).map(str::to_owned), order(event))

@@ -1,6 +1,7 @@
-//! What is kept of a watch: the objects in the namespaces of running specs, also after their deletion.
+//! An in-memory cache, fed by a cluster watch, of the objects in the namespaces of running specs. It keeps them after
+//! their deletion.
 //!
-//! A spec reports its failure only after it has deleted its namespace, and often its pods before that.
+//! Deleted objects matter, because a spec reports its failure only after it has deleted its pods and its namespace.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -14,19 +15,19 @@ use crate::record::Incident;
 use crate::snapshot::{Object, Snapshot};
 use crate::{SECOND, json_str, name};
 
-/// The namespace whose pods are part of the cluster.
+/// The namespace of system pods.
 pub const SYSTEM_NAMESPACE: &str = "kube-system";
 
-/// The most bytes of all objects of specs.
+/// The size limit for the objects of all specs together.
 const MAX_BYTES: usize = 32 << 20;
 
-/// The most bytes of one kind of object in a namespace.
+/// The size limit for one kind of object in one namespace.
 const MAX_BYTES_PER_KIND: usize = 512 << 10;
 
-/// The most namespaces of one suite process.
+/// The maximum number of namespaces per suite process.
 const MAX_NAMESPACES: usize = 16;
 
-/// How many objects wait for news of their namespace, which comes by another connection.
+/// How many objects are buffered until their namespace is known. Namespaces arrive on another watch.
 const MAX_PENDING_OBJECTS: usize = 64;
 
 /// A kind of object that is watched.
@@ -41,15 +42,15 @@ pub enum Resource {
     EndpointSlices,
 }
 
-/// What the watch of a cluster keeps: the objects of running specs, the nodes, and the system pods.
+/// The watched state of a cluster: the objects of running specs, the nodes, and the system pods.
 #[derive(Debug, Default)]
 pub struct Store {
-    /// The marks of the suite processes that run.
+    /// The owners of namespaces: the ids of the running suite processes.
     owners: BTreeSet<String>,
     namespaces: BTreeMap<String, Namespace>,
     pending: VecDeque<(Resource, Value)>,
     system: SystemHealth,
-    /// What has not been seen again since its resource is listed anew, by namespace and name.
+    /// During a relist, the objects that have not reappeared yet, by namespace and name.
     unseen: BTreeMap<Resource, BTreeSet<(String, String)>>,
 }
 
@@ -63,10 +64,10 @@ struct Namespace {
     is_truncated: bool,
 }
 
-/// An object in its last state before its deletion began.
+/// An object in its last state before its deletion started.
 #[derive(Debug)]
 struct CachedObject {
-    /// The object as text, which takes a fifth of the memory of a tree.
+    /// The object as JSON text, which takes a fifth of the memory of a `Value`.
     json: String,
     uid: String,
     admission_changes: Vec<Change>,
@@ -103,7 +104,7 @@ impl Store {
             .then(|| live.map(|(name, _)| name.clone()).chain(system).collect())
     }
 
-    /// Takes a namespace, and the mark of the suite process that has made it.
+    /// Records a namespace. `owner` identifies the suite process that created it.
     pub fn put_namespace(&mut self, namespace: &Value, owner: Option<&str>, now: Timestamp) {
         let namespace_name = name(namespace);
         self.mark_seen(Resource::Namespaces, "", namespace_name);
@@ -129,7 +130,7 @@ impl Store {
         }
     }
 
-    /// Takes a new or changed object that is not a namespace.
+    /// Records a new or changed object that is not a namespace.
     pub fn put(&mut self, resource: Resource, object: Value, now: Timestamp) {
         let (namespace_name, object_name) =
             (json_str(&object["metadata"]["namespace"]), name(&object));
@@ -152,12 +153,12 @@ impl Store {
         }
     }
 
-    /// Notes that an object is gone.
+    /// Records that an object was deleted.
     pub fn delete(&mut self, resource: Resource, object: &Value, now: Timestamp) {
         self.remove(resource, json_str(&object["metadata"]["namespace"]), name(object), now);
     }
 
-    /// Notes that all objects of a kind are about to be put again.
+    /// Starts a relist: all objects of this kind are about to be put again.
     #[doc(hidden)]
     pub fn start_relist(&mut self, resource: Resource) {
         let key = |namespace_name: &str, name: &String| (namespace_name.to_owned(), name.clone());
@@ -177,7 +178,7 @@ impl Store {
         self.unseen.insert(resource, cached);
     }
 
-    /// Ends what [`Self::start_relist`] has begun: the objects that were not put again are gone.
+    /// Ends the relist that [`Self::start_relist`] started. Objects that were not put again count as deleted.
     #[doc(hidden)]
     pub fn finish_relist(&mut self, resource: Resource, now: Timestamp) {
         for (namespace_name, name) in self.unseen.remove(&resource).unwrap_or_default() {
@@ -185,7 +186,7 @@ impl Store {
         }
     }
 
-    /// The namespaces of the spec that a suite process has run since this time.
+    /// The namespaces of the spec that the suite process `owner` started at `since`.
     #[must_use]
     pub fn namespaces_of(&self, owner: &str, since: Timestamp) -> Vec<String> {
         let names_where = |predicate: &dyn Fn(&Namespace) -> bool| -> Vec<String> {
@@ -196,7 +197,7 @@ impl Store {
             owned.map(|(name, _)| name.clone()).collect()
         };
         let created = names_where(&|namespace| namespace.since >= since);
-        // The specs of an Ordered container may share one. News of a deletion comes a moment after the report.
+        // The specs of an Ordered container may share a namespace. A deletion event arrives a moment after the report.
         if created.is_empty() {
             names_where(&|namespace| namespace.deleted.is_none_or(|at| at.0 > since.0 + 2 * SECOND))
         } else {
@@ -204,7 +205,7 @@ impl Store {
         }
     }
 
-    /// What is known of these namespaces, and of the nodes of their pods.
+    /// The cached objects of these namespaces, and the nodes of their pods.
     #[must_use]
     pub fn snapshot(&self, namespaces: Vec<String>, now: Timestamp) -> Snapshot {
         let mut snapshot = Snapshot { at: now, ..Snapshot::default() };
@@ -239,7 +240,7 @@ impl Store {
         Snapshot { namespaces, ..snapshot }
     }
 
-    /// What has gone wrong with nodes and system pods so far.
+    /// The problems with nodes and system pods so far.
     #[must_use]
     pub fn incidents(&self, now: Timestamp) -> Vec<Incident> {
         self.system.incidents(now).cloned().collect()
@@ -264,7 +265,8 @@ impl Store {
         else {
             return;
         };
-        // A spec that deletes its pods at its end must not seem to have had no endpoints.
+        // Ignore EndpointSlice updates once all pods are deleted. Otherwise a spec that cleans up would seem to have
+        // had no endpoints.
         let mut pods =
             namespace.objects.iter().filter(|(key, _)| key.0 == Resource::Pods).peekable();
         if resource == Resource::EndpointSlices

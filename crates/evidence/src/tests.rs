@@ -1,4 +1,4 @@
-//! From the changes of a watch to obstacles and incidents.
+//! Tests that watch events produce the right obstacles and incidents.
 
 mod causes;
 mod needs;

@@ -1,7 +1,7 @@
-//! The names of causes that show both in a cluster and in the text of a failure, and what to do about them. Failures
-//! with the same title are shown together.
+//! Headlines and advice for failure causes that can be detected both in the cluster and in a failure message. Failures
+//! with the same title are grouped.
 
-/// What is wrong, and where to look.
+/// A headline, and advice on where to look.
 pub type Title = (&'static str, &'static str);
 
 /// Nodes were not ready.
@@ -67,7 +67,7 @@ pub(crate) const CONTROLLER_RIGHTS: Title = (
     "A controller lacks the right to create its objects",
     "Check its ClusterRole and binding, whose names start with `system:controller:`.",
 );
-/// Pods went away while their specs needed them.
+/// Pods were deleted while their specs needed them.
 pub(crate) const PODS_DELETED: Title = (
     "Something deleted pods that specs still needed",
     "Check `--terminated-pod-gc-threshold` of kube-controller-manager, and controllers that clean up pods.",

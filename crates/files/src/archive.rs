@@ -1,7 +1,7 @@
-//! Walks the entries of a tar archive that nobody has checked. What an entry may be is up to the caller.
+//! Walks the entries of an untrusted tar archive. The caller validates each entry.
 //!
-//! The `tar` library reads long names and extended headers into memory, whatever their size. So it gets a reader that
-//! fails when a header is too large.
+//! The `tar` library reads long names and extended headers into memory, whatever their size. This module therefore
+//! gives the library a reader that fails when a header is too large.
 
 use std::cell::Cell;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -13,17 +13,17 @@ use tar::{Archive, Entries, EntryType};
 pub struct Entry<'a> {
     /// Whether the entry is a file, a directory, a link, or something else.
     pub kind: EntryType,
-    /// The path as the archive has it. It may lead out of the archive.
+    /// The raw path. It may point outside the archive's root.
     pub path: &'a [u8],
-    /// Where a link leads.
+    /// The target of a link.
     pub target: &'a [u8],
     /// The bytes of headers and padding since the content of the previous entry.
     pub header_size: u64,
-    /// Where the content begins in the archive.
+    /// The offset of the content in the archive.
     pub start: u64,
     /// The size of the content.
     pub size: u64,
-    /// The content. What is not read is skipped.
+    /// The content. Unread bytes are skipped.
     pub content: &'a mut dyn Read,
 }
 
@@ -32,9 +32,10 @@ pub struct Entry<'a> {
 #[error("expected at most {} MiB in a file's header, got more", .0 >> 20)]
 pub struct HeaderTooLarge(u64);
 
-/// Calls `visit` for each entry, until that fails. The headers of an entry may have `max_header` bytes.
+/// Calls `visit` for each entry, and stops at the first error. An entry's headers may have at most `max_header` bytes.
 ///
-/// The walk stops at the archive's end mark. To compare the checksum of a compressed archive, read on to its end.
+/// The walk stops at the archive's end marker. To verify a compressed archive's checksum, the caller must read the rest
+/// of `input`.
 pub fn walk_tar(
     input: impl Read,
     max_header: u64,
@@ -68,7 +69,7 @@ fn walk(
         let path = &entry.path_bytes().into_owned();
         let target = &entry.link_name_bytes().unwrap_or_default().into_owned();
         visit(Entry { kind, path, target, header_size, start, size, content: &mut entry })?;
-        // Such a header can change the stored size, so it is not known where the next header begins.
+        // A PAX header can override the stored size, so the next header's offset would be unknown.
         if kind.is_gnu_sparse() && entry.pax_extensions()?.is_some() {
             return Err(io::Error::other("a sparse file has an extended header"));
         }

@@ -3,14 +3,14 @@
 use std::io::{self, Write};
 use std::time::Duration;
 
-/// The exit status of a command that has no verdict because its reader is gone. A shell gives it for SIGPIPE.
+/// The exit status of a command that stopped early because its output pipe was closed. Shells report the same status
+/// for SIGPIPE.
 #[doc(hidden)]
 pub const BROKEN_PIPE_EXIT_STATUS: u8 = 141;
 
-/// How long a writer waits before it tries again.
 const RETRY_DELAY: Duration = Duration::from_millis(2);
 
-/// A writer that waits for a slow reader. The mode of the file stays as it is, because other programs share it.
+/// A writer that retries on `WouldBlock`. It does not clear `O_NONBLOCK`, because other processes share the file.
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct BlockingWriter<W>(pub W);
@@ -31,7 +31,7 @@ impl<W: Write> BlockingWriter<W> {
 impl<W: Write> Write for BlockingWriter<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let length = self.retry(|out| out.write(bytes))?;
-        // Standard output has a buffer, for which nobody would wait when the program ends.
+        // Flush now: standard output is buffered, and the flush at exit would not retry.
         self.flush().map(|()| length)
     }
 

@@ -1,19 +1,19 @@
-//! Reads gzip as the `gzip` command does.
+//! Decompresses gzip streams, accepting concatenated members and trailing zeros as the `gzip` command does.
 
 use std::io::{self, BufRead, Read};
 
 use flate2::bufread::GzDecoder;
 
-/// How many zeros may follow the end of an archive. Usual ones have at most 10 KiB.
+/// The limit on zero padding after an archive. Typical archives have at most 10 KiB.
 const MAX_PADDING: usize = 16 << 20;
 
-/// Reads all members of a stream, each to its checksum. Zeros may follow the last one: BSD's tar fills its last block
-/// with them when it writes to a pipe.
+/// A reader that decompresses all members of a gzip stream, and verifies each checksum. Zeros may follow the last
+/// member, because BSD tar pads its output when it writes to a pipe.
 #[derive(Debug)]
 pub struct Gzip<R>(Option<GzDecoder<R>>);
 
 impl<R: BufRead> Gzip<R> {
-    /// Begins to read a stream.
+    /// Wraps a compressed stream.
     pub fn new(compressed: R) -> Self {
         Self(Some(GzDecoder::new(compressed)))
     }
@@ -37,8 +37,8 @@ impl<R: BufRead> Read for Gzip<R> {
     }
 }
 
-/// Reads the zeros behind the end of an archive, and gives their number. Anything else means that the end was false,
-/// or that a second archive follows.
+/// Consumes the zero padding after an archive, and returns its length. Any other byte is an error: the end marker was
+/// spurious, or a second archive follows.
 pub fn skip_padding(mut rest: impl Read) -> io::Result<usize> {
     let (mut block, mut zeros) = ([0; 4096], 0);
     while let count @ 1.. = rest.read(&mut block)? {

@@ -5,13 +5,13 @@ use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
-/// Makes a private directory, unless there is one. Directories above it get the usual mode.
+/// Creates a directory with mode 0700, unless it exists. Parent directories get the default mode.
 pub fn create_private_dir(path: &Path) -> io::Result<()> {
     path.parent().map_or(Ok(()), fs::create_dir_all)?;
     DirBuilder::new().recursive(true).mode(0o700).create(path)
 }
 
-/// Makes a private file, and fails if there is one.
+/// Creates a file with mode 0600, and fails if it exists.
 pub fn create_private_file(path: &Path) -> io::Result<File> {
     File::options().write(true).create_new(true).mode(0o600).open(path)
 }

@@ -16,7 +16,7 @@ pub fn read_at_most(input: impl Read, max: u64) -> io::Result<Option<Vec<u8>>> {
     Ok((bytes.len() as u64 <= max).then_some(bytes))
 }
 
-/// A reader that adds the bytes it reads to a counter. Below a decompressor, it shows the ratio of compression.
+/// A reader that adds the number of bytes read to a counter, for example to measure a decompressor's compression ratio.
 #[derive(Debug)]
 #[doc(hidden)]
 pub struct ByteCountingReader<'a, R>(pub R, pub &'a Cell<u64>);

@@ -11,13 +11,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 #[must_use]
 pub struct AtomicFile<'a> {
     path: &'a Path,
-    /// `None` gives each writer a name of its own.
+    /// The temporary file's path. If `None`, a unique name is generated.
     temporary: Option<PathBuf>,
     mode: Option<u32>,
     is_synced: bool,
 }
 
-/// The new content of an [`AtomicFile`]. It is removed when this is dropped, unless it was committed.
+/// The temporary file with the new content of an [`AtomicFile`]. Dropping this value deletes that file, unless it was
+/// committed.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct PendingFile<'a> {
@@ -38,7 +39,7 @@ impl<'a> AtomicFile<'a> {
         Self { path, temporary: None, mode: None, is_synced: false }
     }
 
-    /// Prepares to write `path` through a known name, so that what a killed process has left can be found.
+    /// Prepares to write `path` through a fixed temporary name, so that a file left by a killed process can be found.
     /// `temporary` must be on the same file system, and have no other writer.
     pub fn new(path: &'a Path, temporary: PathBuf) -> Self {
         Self { temporary: Some(temporary), ..Self::unique(path) }
@@ -49,12 +50,12 @@ impl<'a> AtomicFile<'a> {
         Self { mode: Some(mode), ..self }
     }
 
-    /// Waits until the content is on the disk before the file gets its name. The directory is not synced.
+    /// Syncs the content to disk before the rename. The directory is not synced.
     pub fn synced(self) -> Self {
         Self { is_synced: true, ..self }
     }
 
-    /// Makes `content` the content of the file.
+    /// Replaces the file with `content`.
     pub fn write(self, content: impl AsRef<[u8]>) -> io::Result<()> {
         self.write_with(|file| file.write_all(content.as_ref()))
     }
@@ -66,21 +67,22 @@ impl<'a> AtomicFile<'a> {
         pending.commit()
     }
 
-    /// Creates the temporary file, for a writer that is no closure.
+    /// Creates the temporary file, for callers that cannot write from a closure.
     #[doc(hidden)]
     pub fn begin(self) -> io::Result<PendingFile<'a>> {
         let mut options = File::options();
         options.write(true).create_new(true).mode(self.mode.unwrap_or(0o666));
         let (file, temporary) = match self.temporary {
             Some(temporary) => {
-                // A file that a killed process has left may have any mode and owner.
+                // Remove a leftover from a killed process instead of reusing it, because it may have any mode and
+                // owner.
                 match fs::remove_file(&temporary) {
                     Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
                     _ => (options.open(&temporary)?, temporary),
                 }
             }
             None => loop {
-                // Processes in other containers, and killed ones, can have had the same id.
+                // The name may be taken: a process in another container, or a killed one, may have had the same PID.
                 let temporary = self.path.with_file_name(next_name());
                 match options.open(&temporary) {
                     Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
@@ -101,7 +103,7 @@ fn next_name() -> String {
 // === impl PendingFile ===
 
 impl PendingFile<'_> {
-    /// Gives the file its name. After an error, its content is still in [`Self::temporary`].
+    /// Renames the temporary file to its final path. After an error, the content is still in [`Self::temporary`].
     pub fn commit(&mut self) -> io::Result<()> {
         if self.is_synced {
             self.file.sync_all()?;

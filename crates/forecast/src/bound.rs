@@ -1,4 +1,5 @@
-//! The lower bound for all schedules.
+//! The theoretical lower bound on a target's duration, for any schedule. A group is a single spec or an Ordered
+//! container.
 
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ pub fn limit(plan: &TargetPlan, clusters: u32, processes: u32) -> Option<Duratio
     lower_bound(plan, &vec![processes; clusters as usize])
 }
 
-/// The same on clusters with these numbers of processes, which may differ.
+/// [`limit`] for clusters with different numbers of processes (`sizes`).
 ///
 /// A serial group keeps fewer processes idle on a small cluster. For any size `n`, treat smaller clusters as if they
 /// had `n` processes. Then each second of a serial group takes at least `n` seconds from the processes, and so the

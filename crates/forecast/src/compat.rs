@@ -1,4 +1,4 @@
-//! What earlier releases offered, in terms of what has replaced it.
+//! The forecast API of earlier releases, implemented on top of `Environment`.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use crate::scenario::{Environment, Scenario};
 use crate::schedule::SimulatedRun;
 use crate::simulation::ActualDurations;
 
-/// What is known of a run besides its [`Scenario`]. By default nothing is. No clusters share a host.
+/// Optional load data and hints that refine a [`Scenario`]. No clusters are assumed to share a host.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
-    /// What the workers of each cluster with `processes: auto` measure. It stays so for the whole run.
+    /// The measured load of each cluster with `processes: auto`, assumed constant for the whole run.
     pub loads: BTreeMap<ClusterId, Load>,
-    /// More about the groups of each target.
+    /// The scheduling hints of each target.
     pub hints: BTreeMap<TargetId, Hints>,
 }
 
@@ -29,15 +29,15 @@ impl Conditions {
     /// [`forecast`](crate::forecast()) under these conditions.
     ///
     /// # Errors
-    /// The same.
+    /// [`ForecastError`] if a target has nothing to run on.
     pub fn forecast(&self, scenario: &Scenario) -> Result<Forecast, ForecastError> {
         self.environment().forecast(scenario)
     }
 
-    /// [`planned`](crate::planned) under these conditions.
+    /// Each target's expected duration and range under these conditions. See [`planned`](crate::planned).
     ///
     /// # Errors
-    /// The same.
+    /// [`ForecastError`] if a target has nothing to run on.
     pub fn planned(
         &self,
         scenario: &Scenario,
@@ -45,21 +45,21 @@ impl Conditions {
         self.environment().initial_forecasts(scenario)
     }
 
-    /// [`planned_course`](crate::planned_course) under these conditions.
+    /// The simulated run with expected durations under these conditions. See [`planned_course`](crate::planned_course).
     ///
     /// # Errors
-    /// The same.
+    /// [`ForecastError`] if a target has nothing to run on.
     pub fn planned_course(&self, scenario: &Scenario) -> Result<SimulatedRun, ForecastError> {
         self.environment().expected_run(scenario)
     }
 
-    /// [`simulation`](crate::play()) under these conditions.
+    /// Simulates a run under these conditions, with the given actual durations.
     #[must_use]
     pub fn play(&self, scenario: &Scenario, durations: &ActualDurations) -> Option<SimulatedRun> {
         self.environment().simulate(scenario, durations)
     }
 
-    /// The scheduler of a simulated run at each of these times, which ascend, until the run is over.
+    /// Snapshots of a simulated run's scheduler at the ascending `times`, until the run is over.
     #[must_use]
     pub fn replay(
         &self,

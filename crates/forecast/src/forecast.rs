@@ -1,4 +1,5 @@
-//! How long a run should take, before it begins.
+//! Forecasts the duration of a run before it starts, by simulating it. A group is a single spec or an Ordered
+//! container.
 
 use std::collections::BTreeMap;
 use std::panic::resume_unwind;
@@ -15,7 +16,7 @@ use crate::schedule::{GroupExecution, SimulatedRun};
 use crate::simulation::ActualDurations;
 
 /// How many runs with varied durations are simulated to get the range. Large runs get fewer, so that at most
-/// [`MAX_SIMULATED_GROUPS`] groups are simulated for it. Fewer than [`MIN_SAMPLES`] would say nothing, so there is no range then.
+/// [`MAX_SIMULATED_GROUPS`] groups are simulated. With fewer than [`MIN_SAMPLES`] there is no range.
 const MAX_SAMPLES: usize = 20;
 const MAX_SIMULATED_GROUPS: usize = 10_000;
 const MIN_SAMPLES: usize = 5;
@@ -27,12 +28,12 @@ const GROUPS_PER_SECOND: usize = 100;
 /// logarithm. With 0.3, two of three specs are within a third of what was expected.
 const DEFAULT_SPREAD: f64 = 0.3;
 
-/// Bounds for measured values. A spec that took the same time in three runs can still be late, and one that
-/// varied wildly is no reason to expect hours.
+/// Bounds for measured spreads. A spec that took the same time in three runs can still be late, and one that varied
+/// wildly is no reason to expect hours.
 const SPREAD_RANGE: std::ops::RangeInclusive<f64> = 0.05..=1.0;
 
-/// Where clusters share a host, the time in which a spec works and does not wait is longer by up to this part. How much
-/// depends on the speed of that host, which is not known before the run.
+/// On a shared host, a spec's busy time grows by up to this fraction. The actual value depends on the speed of the
+/// host, which is not known before the run.
 const MAX_CONTENTION: f64 = 1.0;
 
 /// How many more processes per cluster [`TargetForecast::with_processes`] assumes.
@@ -43,26 +44,26 @@ pub const MORE_PROCESSES: u32 = 8;
 pub struct Forecast {
     /// The simulated run, if everything takes as long as expected.
     pub course: SimulatedRun,
-    /// Its targets, by [`TargetId`].
+    /// The forecast of each target, by [`TargetId`].
     pub targets: Vec<TargetForecast>,
 }
 
 /// The forecast of one target.
 #[derive(Clone, Debug)]
 pub struct TargetForecast {
-    /// When it is over, from the start of the run.
+    /// When the target finishes, from the start of the run.
     pub expected: Duration,
-    /// Eight of ten simulated runs with varied durations end within this range. A slow host can exceed it. It
-    /// begins no later than the time that the target would take if suites started and ended instantly.
+    /// Eight of ten simulated runs with varied durations end within this range. A slow host can exceed it. Its lower
+    /// end is at most the time that the target would take if suites started and ended instantly.
     pub range: (Duration, Duration),
-    /// The lower bound for all schedules on its clusters, without start-up times and other targets.
+    /// The lower bound for any schedule on the target's clusters, without start-up times and other targets.
     pub limit: Duration,
     /// The critical path, in order: on the cluster that finishes last, the groups of the process that the
     /// serial phase waits for, and then the serial groups.
     pub critical: Vec<GroupExecution>,
-    /// When it would be over with one more cluster like its largest.
+    /// When the target would finish with one more cluster like its largest.
     pub with_cluster: Duration,
-    /// When it would be over with [`MORE_PROCESSES`] more on each of its clusters.
+    /// When the target would finish with [`MORE_PROCESSES`] more on each of its clusters.
     pub with_processes: Duration,
 }
 
@@ -86,7 +87,7 @@ pub enum ForecastError {
     NoProcess {
         /// The target's name.
         target: String,
-        /// Its clusters.
+        /// The target's clusters.
         clusters: Vec<String>,
     },
     /// The scheduler would never finish, which is a bug.
@@ -122,7 +123,7 @@ pub fn forecast(scenario: &Scenario) -> Result<Forecast, ForecastError> {
     Environment::default().forecast(scenario)
 }
 
-/// The same without the simulations of more clusters and processes.
+/// Each target's expected duration and range: [`forecast`] without the simulations of more clusters and processes.
 ///
 /// # Errors
 /// As [`forecast`].
@@ -130,7 +131,7 @@ pub fn planned(scenario: &Scenario) -> Result<BTreeMap<TargetId, InitialForecast
     Environment::default().initial_forecasts(scenario)
 }
 
-/// Only the simulated run in which everything takes as long as expected.
+/// Simulates the run once, with every group taking as long as expected.
 ///
 /// # Errors
 /// As [`forecast`].
@@ -142,7 +143,7 @@ impl Environment {
     /// [`forecast`] in this environment.
     ///
     /// # Errors
-    /// The same.
+    /// As [`forecast`].
     pub fn forecast(&self, scenario: &Scenario) -> Result<Forecast, ForecastError> {
         scenario.check()?;
         let what_if = |(id, change): &(TargetId, WhatIf)| {
@@ -185,7 +186,7 @@ impl Environment {
     /// [`planned`] in this environment.
     ///
     /// # Errors
-    /// The same.
+    /// As [`forecast`].
     pub fn initial_forecasts(
         &self,
         scenario: &Scenario,
@@ -193,10 +194,10 @@ impl Environment {
         self.initial_forecasts_from(scenario, &self.expected_run(scenario)?)
     }
 
-    /// [`Self::initial_forecasts`], if the [`Self::expected_run`] is known.
+    /// [`Self::initial_forecasts`], reusing the result of [`Self::expected_run`].
     ///
     /// # Errors
-    /// The same.
+    /// As [`forecast`].
     pub fn initial_forecasts_from(
         &self,
         scenario: &Scenario,
@@ -208,7 +209,7 @@ impl Environment {
         };
         let count = sample_count(scenario.groups(), simulated.end()) as u64;
         let samples: Vec<SimulatedRun> = (0..count).map(sample).collect::<Result<_, _>>()?;
-        // It is not known how long suites take to start.
+        // The start-up time of suites is unknown, so the low estimate assumes that there is none.
         let without_overhead = Scenario { costs: Costs::NOTHING, ..scenario.clone() };
         let without_overhead =
             (count > 0).then(|| self.expected_run(&without_overhead)).transpose()?;
@@ -227,7 +228,7 @@ impl Environment {
         Ok(planned.collect())
     }
 
-    /// Whether the high end of a target's range is worth stating. On a shared host, its unknown speed decides.
+    /// Whether the high end of a target's range is meaningful. On a shared host it depends on the host's unknown speed.
     #[must_use]
     pub fn has_upper_limit(&self, target: &TargetScenario, forecast: &TargetForecast) -> bool {
         !self.is_on_shared_host(target) && forecast.range.1 > forecast.expected
@@ -258,7 +259,7 @@ impl Environment {
     /// [`planned_course`] in this environment.
     ///
     /// # Errors
-    /// The same.
+    /// As [`forecast`].
     pub fn expected_run(&self, scenario: &Scenario) -> Result<SimulatedRun, ForecastError> {
         scenario.check()?;
         self.simulate_expected(scenario, scenario.is_large())
@@ -293,7 +294,7 @@ impl Scenario {
     /// Checks that each target has something to run on.
     ///
     /// # Errors
-    /// If one has not.
+    /// If a target has no cluster or no process.
     #[doc(hidden)]
     pub fn check(&self) -> Result<(), ForecastError> {
         for (id, target) in self.targets() {
@@ -317,7 +318,7 @@ fn clusters_of(scenario: &Scenario, target: TargetId) -> impl Iterator<Item = &C
     ids.filter_map(|id| scenario.clusters.get(id.0 as usize))
 }
 
-/// The limit of a target on its clusters.
+/// The lower bound on a target's duration on its clusters.
 fn target_lower_bound(scenario: &Scenario, id: TargetId) -> Duration {
     let sizes: Vec<u32> =
         clusters_of(scenario, id).map(|cluster| scenario.slots(cluster)).collect();
@@ -368,7 +369,7 @@ fn one_more_cluster(
     (scenario, environment)
 }
 
-/// With `processes: auto`, this is as if there was memory for more.
+/// Adds [`MORE_PROCESSES`] to each cluster of a target. With `processes: auto`, assumes that there is memory for them.
 fn more_processes(
     mut scenario: Scenario,
     mut environment: Environment,

@@ -1,9 +1,9 @@
-//! How long a run should take, and why: the real scheduler (`multibeam_sched`) runs against modelled workers
-//! in virtual time.
+//! Forecasts the duration of a run by running the real scheduler (`multibeam_sched`) against simulated workers in
+//! virtual time.
 //!
-//! The same code is used for four things: `multibeam plan`, the remaining time of a run in progress, how close
-//! the schedule comes to the theoretical limit (tests/benchmarks/packing), and the effect of changes in the
-//! scheduler. It is pure: it reads no clock and does no I/O, and the same scene gives the same course.
+//! The same code is used for four things: `multibeam plan`, the remaining time of a run in progress, how close the
+//! schedule comes to the theoretical limit (tests/benchmarks/packing), and the effect of changes in the scheduler. It
+//! is pure: it reads no clock and does no I/O, and the same scenario gives the same result.
 
 mod bound;
 mod compat;

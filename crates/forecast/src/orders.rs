@@ -1,57 +1,58 @@
-//! What a suite process was told to do, and what it does next.
+//! Models how a suite process responds to the scheduler's orders.
 //!
-//! Forecasts share this with the simulations of the scheduler (`crates/sched/tests`) and of the whole system
-//! (`tests/sim`). How long something takes, what fails, and how news travels differs between them.
+//! This model is shared by forecasts and by the simulations of the scheduler (`crates/sched/tests`) and of the whole
+//! system (`tests/sim`). Each adds its own durations, failures, and event delivery. An attempt is one execution of a
+//! group (a single spec or an Ordered container).
 
 use std::collections::VecDeque;
 
 use multibeam_model::AttemptId;
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
 
-/// The orders of one suite process that it has not carried out.
+/// The pending orders of one suite process.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Orders {
-    /// The group that it runs next.
+    /// The attempt that the process runs next.
     pub queued: Option<AttemptId>,
-    /// Whether it has asked for a group since it got the last one.
+    /// Whether the process has asked for a group since it got the last one.
     pub asked: bool,
-    /// Whether it was told that there are no more groups.
+    /// Whether the process was told that there are no more groups.
     pub released: bool,
     /// For process 1: its serial groups, once the others have ended.
     pub serial: Option<VecDeque<AttemptId>>,
-    /// How it is being stopped, if it is.
+    /// How the process is being stopped, if it is.
     pub stop: Option<StopMode>,
-    /// Whether it skips every group without being stopped, for example because its before-suite has failed.
+    /// Whether the process skips every group without being stopped, for example because its before-suite failed.
     pub skips: bool,
 }
 
-/// What a process does that runs no group.
+/// The next action of a process that is not running a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Next {
-    /// It begins a group.
+    /// Start a group.
     Begin {
         /// The group.
         attempt: AttemptId,
-        /// Whether it asks for another one.
+        /// Whether the process also asks for another group.
         asks: bool,
     },
-    /// It reports a group as not run.
+    /// Report a group as not run.
     Skip {
         /// The group.
         attempt: AttemptId,
-        /// Whether it asks for another one.
+        /// Whether the process also asks for another group.
         asks: bool,
     },
-    /// It asks for a group.
+    /// Ask for a group.
     Ask,
-    /// It waits for a group, or as process 1 for the end of the others.
+    /// Wait for a group or, as process 1, for the others to exit.
     Wait,
-    /// It runs its after-suite, and ends.
+    /// Run the after-suite, and exit.
     Finish,
 }
 
 impl Orders {
-    /// Takes an order. Returns its news, if there is any.
+    /// Applies an order. Returns the event that the process responds with, if any.
     pub fn take(&mut self, order: ProcessOrder) -> Option<ProcessEvent> {
         match order {
             ProcessOrder::Start(_) => {}
@@ -71,13 +72,13 @@ impl Orders {
         None
     }
 
-    /// Whether the running group is stopped as well, and not only what comes after it.
+    /// Whether the stop also interrupts the running group.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
         self.stop > Some(StopMode::Recall)
     }
 
-    /// Decides what the process does now. `is_first_process` says whether it is process 1.
+    /// Decides what the process does now.
     pub fn next(&mut self, is_first_process: bool) -> Next {
         let skips = self.skips || self.stop.is_some();
         let (attempt, asks) = if let Some(serial) = &mut self.serial {

@@ -7,17 +7,17 @@ use crate::orders::Orders;
 /// The stage of a process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
-    /// It builds its spec tree.
+    /// The process builds its spec tree.
     Booting,
     /// Process 1 runs its half of the before-suite.
     BeforeSuite,
-    /// It waits for the before-suite of process 1.
+    /// The process waits for the before-suite of process 1.
     Waiting,
-    /// It runs no group, and waits for orders.
+    /// The process waits for orders.
     Idle,
-    /// It runs a group.
+    /// The process runs a group.
     Running(AttemptId),
-    /// All its specs are done.
+    /// The process has finished all its specs.
     AfterSuite,
 }
 
@@ -29,7 +29,7 @@ pub(crate) struct Process {
     pub(crate) target: TargetId,
     pub(crate) cluster: ClusterId,
     pub(crate) started_at: Moment,
-    /// When it began its last group.
+    /// When the process started its latest group.
     pub(crate) group_started_at: Moment,
     pub(crate) stage: Stage,
     /// The number of the stage, so that timers of earlier stages can be recognised.

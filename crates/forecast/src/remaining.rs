@@ -1,4 +1,5 @@
-//! How long a run in progress will still take.
+//! Estimates the remaining time of a run in progress. A group is a single spec or an Ordered container. The pace is the
+//! measured ratio of actual to expected durations.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -29,7 +30,7 @@ pub fn remaining_times(
     remaining_times_with_throughput(&Throughput::default(), scheduler, scenario, now)
 }
 
-/// [`remaining_times`] for a run whose throughput is measured. On saturated clusters, that decides when the parallel specs end.
+/// Like [`remaining_times`], but on saturated clusters the measured throughput determines when the parallel specs end.
 #[must_use]
 pub fn remaining_times_with_throughput(
     throughput: &Throughput,
@@ -107,7 +108,7 @@ fn paced_durations(
     let groups = scenario.targets().flat_map(|(id, target)| {
         let paces = scheduler.paces(id, now);
         target.plan.groups.iter().map(move |group| {
-            // Serial specs run alone, so a crowd that slowed the others down says nothing about them.
+            // Serial specs run alone, so the contention that slowed the parallel specs does not affect them.
             let is_exempt = group.takes_cluster() && throughput.was_saturated(id);
             let time = paces.of(group.expected);
             ((id, group.id), if is_exempt { time.min(group.expected) } else { time })
@@ -221,7 +222,7 @@ mod tests {
         Scenario { targets: vec![target], clusters, costs, concurrency }
     }
 
-    /// At twenty moments of a run: how long the rest should take, and how long it took.
+    /// The estimated and the actual remaining time at twenty moments of a run.
     fn estimated_and_actual(scenario: &Scenario, durations: &ActualDurations) -> Vec<(f64, f64)> {
         let end = simulate(scenario, durations).expect("it ends").end();
         let moments = (0..20).map(|twentieth| end * twentieth / 20);

@@ -1,4 +1,5 @@
-//! The input of a forecast: targets, clusters, and the time that processes need in addition to their specs.
+//! The input of a forecast: targets, clusters, and the time that processes need in addition to their specs. A group is
+//! a single spec or an Ordered container.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use multibeam_model::run::{Concurrency, Limits};
 use multibeam_model::{ClusterId, GroupId, TargetId};
 use multibeam_sched::{Hints, RunShape, TargetShape};
 
-/// A run that has not begun.
+/// The description of a run to simulate.
 #[derive(Clone, Debug)]
 pub struct Scenario {
     /// The targets, by [`TargetId`].
@@ -18,29 +19,29 @@ pub struct Scenario {
     pub clusters: Vec<ClusterScenario>,
     /// The time that processes need in addition to their specs.
     pub costs: Costs,
-    /// How much runs on a cluster at once. The adaptive limit has no effect, because no simulated cluster
-    /// gets overloaded.
+    /// The concurrency limits per cluster. The adaptive limit has no effect, because no simulated cluster gets
+    /// overloaded.
     pub concurrency: Concurrency,
 }
 
-/// What is known of a run besides its [`Scenario`]. By default nothing is.
+/// Optional data on loads, hosts, and groups that refines a [`Scenario`].
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct Environment {
-    /// What the workers of each cluster with `processes: auto` measure. It stays so for the whole run.
+    /// The measured load of each cluster with `processes: auto`, assumed constant for the whole run.
     pub loads: BTreeMap<ClusterId, Load>,
-    /// The host of each cluster whose nodes are all on one.
+    /// The host of each cluster whose nodes all run on one machine.
     pub hosts: BTreeMap<ClusterId, HostId>,
-    /// More about the groups of each target.
+    /// The scheduling hints of each target.
     pub hints: BTreeMap<TargetId, Hints>,
 }
 
 /// One target of a [`Scenario`].
 #[derive(Clone, Debug)]
 pub struct TargetScenario {
-    /// Its name.
+    /// The target's name.
     pub name: String,
-    /// The clusters that serve it.
+    /// The clusters that serve the target.
     pub clusters: Vec<ClusterId>,
     /// The groups to run, with the durations that the scheduler expects.
     pub plan: TargetPlan,
@@ -52,13 +53,13 @@ pub struct TargetScenario {
 /// One cluster of a [`Scenario`].
 #[derive(Clone, Debug)]
 pub struct ClusterScenario {
-    /// Its name.
+    /// The cluster's name.
     pub name: String,
-    /// The slots of each of its workers.
+    /// The slots of each worker.
     pub workers: Vec<u32>,
     /// How long everything takes on this cluster, in percent of the normal duration.
     pub pace: u32,
-    /// When its workers die and do not come back, for what-if questions.
+    /// When the cluster's workers die permanently, for what-if questions.
     pub dies: Option<Duration>,
 }
 
@@ -101,7 +102,7 @@ impl ClusterScenario {
         Self { name: name.to_owned(), workers: vec![slots], pace: 100, dies: None }
     }
 
-    /// How many processes its workers offer.
+    /// How many processes the cluster's workers offer.
     #[must_use]
     pub fn slots(&self) -> u32 {
         self.workers.iter().sum()
@@ -130,7 +131,7 @@ impl Costs {
 }
 
 impl Scenario {
-    /// How many groups its targets have.
+    /// The total number of groups.
     #[must_use]
     pub fn groups(&self) -> usize {
         self.targets.iter().map(|target| target.plan.groups.len()).sum()
@@ -141,7 +142,7 @@ impl Scenario {
         self.groups() >= 2_000
     }
 
-    /// The run's shape for the scheduler.
+    /// The scheduler's configuration for this scenario.
     #[must_use]
     pub fn shape(&self) -> RunShape {
         let target = |target: &TargetScenario| TargetShape {

@@ -1,4 +1,4 @@
-//! The result of a forecast: when each group would run, and where.
+//! The result of a forecast: when and where each group (a single spec or an Ordered container) would run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -6,7 +6,7 @@ use std::time::Duration;
 use multibeam_model::outcome::Verdict;
 use multibeam_model::{ClusterId, GroupId, ProcessId, TargetId};
 
-/// A simulated run.
+/// The schedule and outcome of a simulated run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SimulatedRun {
     /// When each target is over.
@@ -32,13 +32,13 @@ pub struct GroupExecution {
     pub process: ProcessId,
     /// The group.
     pub group: GroupId,
-    /// Whether it had the cluster to itself.
+    /// Whether the group had the cluster to itself.
     pub serial: bool,
-    /// Whether it finished. Otherwise it was lost with its worker.
+    /// Whether the group finished. Otherwise it was lost with its worker.
     pub sealed: bool,
-    /// When it began.
+    /// When the group started.
     pub from: Duration,
-    /// When it ended.
+    /// When the group ended.
     pub to: Duration,
 }
 
@@ -51,14 +51,14 @@ pub struct ProcessLifetime {
     pub cluster: ClusterId,
     /// The process.
     pub process: ProcessId,
-    /// When it was started.
+    /// When the process was started.
     pub from: Duration,
-    /// When it had ended.
+    /// When the process exited.
     pub to: Duration,
 }
 
 impl GroupExecution {
-    /// How long it took.
+    /// The duration of the execution.
     #[must_use]
     pub fn length(&self) -> Duration {
         self.to.saturating_sub(self.from)

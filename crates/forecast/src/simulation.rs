@@ -1,7 +1,8 @@
 //! The simulation: in virtual time, modelled workers follow the scheduler's orders until the run is over.
 //!
-//! Nothing fails unless the scene says so (a cluster is slow or dies). This is not a test of the scheduler's
-//! rules. Nearly all of its CPU time is spent in the scheduler.
+//! Nothing fails unless the scenario says so (a cluster is slow or dies). The simulation does not check the scheduler's
+//! rules, and spends nearly all of its CPU time in the scheduler. A group is a single spec or an Ordered container. A
+//! session is one Ginkgo run on one cluster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,10 +24,10 @@ pub type ActualDurations = BTreeMap<(TargetId, GroupId), Duration>;
 const EVENTS_PER_GROUP: u64 = 100;
 const BASE_EVENT_LIMIT: u64 = 100_000;
 
-/// After how many events, or how much time, a rough simulation makes a full pass.
+/// After how many events, or how much time, the scheduler makes a full pass in a rough simulation.
 const FULL_PASS_DEFERRAL: (usize, Duration) = (64, Duration::from_secs(10));
 
-/// Something that will happen.
+/// A scheduled event of the simulation.
 #[derive(Clone, Debug)]
 pub(crate) enum Event {
     /// The scheduler gets an input.
@@ -69,7 +70,7 @@ impl Environment {
         Simulation::from_start(scenario, self, durations).with_deferred_passes().run()
     }
 
-    /// The scheduler of a simulated run at each of these times, which ascend, until the run is over.
+    /// Snapshots of a simulated run's scheduler at the ascending `times`, until the run is over.
     #[must_use]
     pub fn replay(
         &self,
@@ -121,7 +122,7 @@ pub(crate) struct Simulation<'a> {
 // === impl Simulation ===
 
 impl<'a> Simulation<'a> {
-    /// A run from its beginning.
+    /// A simulation of a whole run.
     fn from_start(
         scenario: &'a Scenario,
         environment: &Environment,
@@ -132,7 +133,7 @@ impl<'a> Simulation<'a> {
         simulation
     }
 
-    /// A scheduler without any worker.
+    /// A simulation without any workers yet.
     pub(crate) fn new(
         scenario: &'a Scenario,
         durations: &'a ActualDurations,
@@ -162,7 +163,8 @@ impl<'a> Simulation<'a> {
         }
     }
 
-    /// Defers full passes, so that idle processes wait a little longer for a group.
+    /// Makes the scheduler evaluate its whole state less often. The simulation gets cheaper, but idle processes wait a
+    /// little longer for a group.
     pub(crate) fn with_deferred_passes(mut self) -> Self {
         self.scheduler.defer_full_passes(FULL_PASS_DEFERRAL.0, FULL_PASS_DEFERRAL.1);
         self
@@ -210,7 +212,6 @@ impl<'a> Simulation<'a> {
         Some(self.result)
     }
 
-    /// Continues until the run is over.
     pub(crate) fn run_to_end(&mut self) -> Option<()> {
         while !self.scheduler.is_over() {
             if self.result.inputs > self.max_events {

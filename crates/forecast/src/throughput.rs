@@ -1,7 +1,8 @@
 //! Predicts the end of the parallel specs from the work that is left, and from the rate at which work gets done.
 //!
-//! On a cluster that is short of processors, specs slow each other down. A simulation learns that late, because long
-//! specs begin first, mostly wait, and end on time. But such a cluster takes on work at a nearly constant rate.
+//! On a cluster that is short of CPUs, specs slow each other down. A simulation notices the slowdown late, because the
+//! long specs that start first mostly wait, and so end on time. But such a cluster starts work at a nearly constant
+//! rate, which can be extrapolated.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +10,7 @@ use std::time::Duration;
 use multibeam_model::{Moment, TargetId};
 use multibeam_sched::Scheduler;
 
-/// The work of a spec besides its expected time, in seconds. The cluster makes and deletes a namespace for each.
+/// The work of a spec besides its expected time, in seconds. The cluster creates and deletes a namespace for each.
 const SPEC_OVERHEAD_SECS: f64 = 0.7;
 
 /// After how many seconds a measurement counts half.
@@ -18,7 +19,7 @@ const HALF_LIFE_SECS: f64 = 150.0;
 /// How many seconds of measurements a prediction needs.
 const MIN_MEASURED_SECS: f64 = 25.0;
 
-/// How long the last specs take after they have begun.
+/// How long the last specs take after they have started.
 const TAIL_TIME: Duration = Duration::from_secs(5);
 
 /// The rates at which the targets of a run get their work done.
@@ -30,9 +31,9 @@ pub struct Throughput(BTreeMap<TargetId, Rate>);
 struct Rate {
     /// When the last measurement was made.
     at: Moment,
-    /// The work that waited then.
+    /// The work that was waiting at the last measurement.
     waiting: f64,
-    /// The work that began while the cluster was saturated, and the seconds that this took. Both fade.
+    /// The work that started while the cluster was saturated, and the seconds that this took. Both decay exponentially.
     started_work: f64,
     seconds: f64,
 }
@@ -69,7 +70,8 @@ impl Rate {
     }
 
     fn time_left(&self) -> Option<Duration> {
-        // A cluster that takes on less work than one process would is stuck, and not slow.
+        // A cluster that starts less than half a second of work per second is stuck rather than slow, so its rate
+        // predicts nothing.
         let is_known = self.seconds >= MIN_MEASURED_SECS && self.started_work >= self.seconds / 2.0;
         (is_known && self.waiting > 0.0).then(|| {
             Duration::from_secs_f64(self.waiting * self.seconds / self.started_work) + TAIL_TIME
@@ -81,7 +83,7 @@ impl Rate {
 mod tests {
     use super::*;
 
-    /// The seconds that are left of 3,000 of work, after stretches of seconds, work per second, and saturation.
+    /// The predicted seconds left of 3,000 units of work, after periods of `(seconds, work per second, is_saturated)`.
     fn left_after(periods: &[(u64, f64, bool)]) -> Option<u64> {
         let mut rate = Rate { waiting: 3000.0, ..Rate::default() };
         for (seconds, speed, is_saturated) in periods {

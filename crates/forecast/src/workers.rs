@@ -1,4 +1,5 @@
-//! The modelled workers: how processes follow their orders.
+//! The simulated workers of a forecast: how suite processes follow the scheduler's orders. An attempt is one execution
+//! of a group (a single spec or an Ordered container).
 
 use std::time::Duration;
 
@@ -46,7 +47,7 @@ impl Simulation<'_> {
                 orders: Orders::default(),
             };
             self.processes.insert(id, process);
-            // A start needs a processor for seconds, and small clusters often share the worker's host.
+            // Starting a process takes seconds of CPU time, and small clusters often share the worker's host.
             let boot = self.scenario.costs.boot.mul_f64(self.scheduler.cpu_contention(cluster));
             return self.enter_stage(id, Stage::Booting, boot);
         }
@@ -85,7 +86,7 @@ impl Simulation<'_> {
         }
     }
 
-    /// Begins a stage that takes this long.
+    /// Starts a stage that lasts `time`.
     fn enter_stage(&mut self, id: ProcessId, stage: Stage, time: Duration) {
         let Some(process) = self.processes.get_mut(&id) else {
             return;

@@ -1,4 +1,5 @@
-//! Searches a test binary for texts. Most of a binary is code and debugging information, so only one section is read.
+//! Searches a Go test binary for string constants. Most of a binary is code and debugging information, so only one
+//! section is read.
 
 use std::fs::File;
 use std::ops::Range;
@@ -10,26 +11,26 @@ use memchr::memmem::Finder;
 /// The section with Go's string constants.
 const STRINGS_SECTION: &str = ".rodata\0";
 
-/// How much is read at once. It fits into the processor's cache.
+/// How much is read at once. It fits into the CPU cache.
 const WINDOW_BYTES: usize = 128 << 10;
 
-/// The start of the text with which Ginkgo notes in a binary which test function calls `RunSpecs`.
+/// The prefix of the stamp that Ginkgo links into a binary to name the test function that calls `RunSpecs`.
 const STAMP_PREFIX: &str = "ginkgo-suite-entrypoint[";
 
-/// The most bytes of the name in such a note.
+/// Maximum length of the function name in a stamp.
 const MAX_NAME_BYTES: usize = 256;
 
-/// Whether a binary has a text as a constant.
+/// Whether the binary's string constants contain `text`.
 pub(crate) fn binary_contains_string(binary: &Path, text: &str) -> bool {
     File::open(binary).is_ok_and(|file| find_string_offset(&file, text).is_some())
 }
 
-/// The flag for the linker that notes the test function with the specs.
+/// The linker flag that stamps a binary with the name of the test function that calls `RunSpecs`.
 pub(crate) fn entrypoint_stamp_flag(test: &str) -> String {
     format!("-X github.com/onsi/ginkgo/v2/internal.SuiteEntrypoint={STAMP_PREFIX}{test}]")
 }
 
-/// The test function with the specs, if the binary has a [`entrypoint_stamp_flag`].
+/// The test function that calls `RunSpecs`, if the binary was linked with a [`entrypoint_stamp_flag`].
 pub(crate) fn read_stamped_entrypoint(binary: &Path) -> Option<String> {
     let file = File::open(binary).ok()?;
     let mut name = [0; MAX_NAME_BYTES];
@@ -44,7 +45,7 @@ pub(crate) fn read_stamped_entrypoint(binary: &Path) -> Option<String> {
     name.chars().all(|c| c.is_alphanumeric() || c == '_').then(|| name.to_owned())
 }
 
-/// Where a text is among the constants, or in the whole file if it has no section for them.
+/// The file offset of `text` among the string constants, or anywhere if the file has no such section.
 fn find_string_offset(file: &File, text: &str) -> Option<u64> {
     let finder = Finder::new(text);
     let mut window = vec![0; WINDOW_BYTES + text.len()];
@@ -57,7 +58,7 @@ fn find_string_offset(file: &File, text: &str) -> Option<u64> {
     None
 }
 
-/// Where a section lies in a little-endian ELF file for 64 bits.
+/// The byte range of a section in a 64-bit little-endian ELF file.
 fn find_section(file: &File, name: &str) -> Option<Range<u64>> {
     let has_bytes_at = |offset: u64, text: &str| {
         let mut bytes = vec![0; text.len()];

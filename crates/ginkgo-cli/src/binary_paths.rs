@@ -1,5 +1,5 @@
-//! Where the binaries of a run lie: in the directories of their packages, as under `ginkgo`, because suites look for files
-//! beside their program.
+//! Chooses the paths of compiled test binaries. As with `ginkgo`, they go into their package directories, because
+//! suites look for files beside their executable.
 
 use std::fs::{self, File};
 use std::os::unix::fs::symlink;
@@ -15,7 +15,8 @@ use nix::unistd::{AccessFlags, access};
 use crate::cache::path_hash;
 use crate::packages::Package;
 
-/// Keeps other commands from replacing or removing the binaries of this one, until it is dropped.
+/// Assigns output paths to test binaries. While this value lives, it holds locks that keep other `multibeam ginkgo`
+/// invocations from replacing or removing the binaries.
 pub(crate) struct BinaryPaths<'a> {
     /// A file in the cache in which one byte is locked for each package.
     lock_file: Option<File>,
@@ -29,7 +30,8 @@ impl<'a> BinaryPaths<'a> {
         Self { lock_file: locks, scratch_dir: scratch, notices }
     }
 
-    /// The path for the binary of a package.
+    /// Reserves a path for a package's binary. A read-only package is mirrored with symlinks in the scratch directory.
+    /// If another invocation has locked the package, the binary gets a unique name.
     pub(crate) fn claim(&self, package: &Package) -> PathBuf {
         let Package { directory, name, display_path, number, .. } = package;
         let binary_name = format!("{name}.test");
@@ -38,7 +40,7 @@ impl<'a> BinaryPaths<'a> {
                 "{display_path} is read-only, so its binary lies elsewhere, beside links to its files"
             ));
             let mirror = self.scratch_dir.join(number.to_string());
-            // If this fails, the build says why.
+            // An error here surfaces when the build fails.
             let _ = fs::create_dir(&mirror);
             let entries = fs::read_dir(directory).into_iter().flatten().flatten();
             for entry in entries.filter(|entry| entry.file_name() != *binary_name) {

@@ -1,4 +1,4 @@
-//! Builds packages with `go test -c`: ahead of their turn in a run, or for `ginkgo build`.
+//! Compiles test packages with `go test -c`: in the background during a run, or for `ginkgo build`.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -19,7 +19,6 @@ use crate::packages::{self, Package, relative_path};
 use crate::project::go_command;
 use crate::release::{PRINTS_BUILT_PATH, STRIPS_SYMBOLS};
 
-/// What came of a build.
 #[derive(Clone, Debug)]
 pub(crate) enum BuildOutcome {
     /// The test binary, and the messages of the compiler.
@@ -29,22 +28,22 @@ pub(crate) enum BuildOutcome {
     Failed(String),
 }
 
-/// Builds that go on in the background, in the order of their packages. Each package is built once.
+/// Background builds, started in package order. Each package is built once.
 pub(crate) struct BackgroundBuilds {
     /// The finished builds, by the number of the package.
     outcomes: BTreeMap<usize, BuildOutcome>,
     results: mpsc::UnboundedReceiver<(usize, BuildOutcome)>,
     interrupts: watch::Receiver<u32>,
-    /// The binary of each package that is built here, and whether there was such a file before.
+    /// The output path for each package that needs a build, and whether that file already existed.
     outputs: BTreeMap<usize, (PathBuf, bool)>,
-    /// Once this is set, no further build begins.
+    /// Once this is set, no further build starts.
     is_stopped: Arc<AtomicBool>,
     /// Dropping this kills the builds.
     task: JoinSet<()>,
 }
 
 impl BackgroundBuilds {
-    /// Starts the builds for a command line that is given in the directory `working_dir`. `binary_path` names the binary of a package.
+    /// Starts the builds. `binary_path` returns the output path for a package.
     pub(crate) fn start(
         packages: &[Package],
         command_line: &CommandLine,
@@ -67,7 +66,7 @@ impl BackgroundBuilds {
             let is_stopped = Arc::clone(&is_stopped);
             builds.push(async move {
                 if !is_stopped.load(Ordering::Relaxed) {
-                    // The command may have been interrupted.
+                    // Sending fails if the command was interrupted and has dropped the receiver.
                     let _ = sender.send((package.number, compile(go, &package.name, binary).await));
                 }
             });
@@ -78,7 +77,7 @@ impl BackgroundBuilds {
         let mut task = JoinSet::new();
         task.spawn(async move {
             let mut builds = builds.into_iter();
-            // The first build runs alone. The others then find what they share in Go's cache.
+            // The first build runs alone, so that the others find their shared dependencies in Go's cache.
             if let Some(first) = builds.next() {
                 first.await;
             }
@@ -87,10 +86,10 @@ impl BackgroundBuilds {
         Self { outcomes: done, results, interrupts, outputs, is_stopped, task }
     }
 
-    /// Ends the builds, and removes what they have written.
+    /// Stops building, and removes the binaries.
     ///
-    /// Like Ginkgo, this waits for those that have begun, unless the user interrupts. A `go` that is killed leaves its
-    /// temporary files, and its children may still write the binary.
+    /// Like Ginkgo, this waits for running builds unless the user interrupts, because a killed `go` leaves temporary
+    /// files behind, and its children may still write the binary.
     pub(crate) async fn clean_up(mut self) {
         self.is_stopped.store(true, Ordering::Relaxed);
         tokio::select! {
@@ -101,7 +100,7 @@ impl BackgroundBuilds {
         self.outcomes.extend(std::iter::from_fn(|| self.results.try_recv().ok()));
         for (number, (binary, existed)) in self.outputs {
             if !existed || matches!(self.outcomes.get(&number), Some(BuildOutcome::Binary(..))) {
-                // The build may not have got that far.
+                // The build may not have written the binary.
                 let _ = std::fs::remove_file(binary);
             }
         }
@@ -221,7 +220,8 @@ fn linker_flags(package: &Package, command_line: &CommandLine) -> Option<String>
 async fn compile(mut go: Command, name: &str, binary: PathBuf) -> BuildOutcome {
     let failed =
         |reason: String| BuildOutcome::Failed(format!("Failed to compile {name}:\n\n{reason}"));
-    // `GINKGO_GOBINARY` may name a program that does not make the directory. If this fails, the build says why.
+    // Create the output directory, because a custom `GINKGO_GOBINARY` may not. If creating it fails, the build reports
+    // the error.
     let _ = binary.parent().map(std::fs::create_dir_all);
     let output = match go.output().await {
         Ok(output) => output,

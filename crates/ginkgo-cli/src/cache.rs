@@ -10,7 +10,8 @@ use multibeam_runner::suites::cache;
 /// How many runs of a suite are kept.
 const KEPT_RUNS: usize = 5;
 
-/// The directory in `section` for a module or suite at `path`. It may not exist yet.
+/// The cache directory for the Go module or suite at `path`, under the subdirectory `section`. The directory may not
+/// exist yet.
 pub(crate) fn cache_directory_for(section: &str, path: &Path, notices: &Notices) -> PathBuf {
     let hash = path_hash(path);
     let name = path.file_name().unwrap_or_default().display();
@@ -21,11 +22,11 @@ pub(crate) fn path_hash(path: &Path) -> u32 {
     (BuildHasherDefault::<DefaultHasher>::new().hash_one(path) >> 32) as u32
 }
 
-/// Makes room for a new run in a directory of runs. Only runs that are over are removed.
+/// Removes the oldest finished runs from `directory`, to make space for one new run.
 pub(crate) fn remove_old_runs(directory: &Path, is_finished: impl Fn(&Path) -> bool) {
     let paths = fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut runs = Vec::from_iter(paths.filter(|path| path.is_dir()));
-    // The names begin with their time.
+    // The names start with a timestamp.
     runs.sort();
     for run in runs.iter().rev().skip(KEPT_RUNS - 1).filter(|run| is_finished(run)) {
         // Another command may remove it at the same time.

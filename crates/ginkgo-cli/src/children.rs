@@ -1,9 +1,9 @@
-//! Starts processes as `ginkgo` does, waits for them, and passes interrupts on.
+//! Starts suite processes as `ginkgo` does, waits for them, and forwards interrupts.
 //!
-//! The processes stay in this program's process group, so that they can use the terminal and get Ctrl-C from it. A signal
-//! to this program alone has to be passed on. One to the whole group must not, because Ginkgo skips the clean-up at the
-//! second interrupt. A small shell in the same group tells the two cases apart: only a signal to the group ends it.
-//! That watchdog also kills the processes if this program is killed.
+//! The processes stay in Multibeam's process group, so that they can use the terminal and get Ctrl-C from it. A signal
+//! to Multibeam alone must be forwarded. A signal to the whole group must not, because Ginkgo skips the clean-up at the
+//! second interrupt. A watchdog shell in the same group tells the two cases apart: only a signal to the group
+//! terminates it. The watchdog also kills the processes if Multibeam is killed.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read as _, Write as _};
@@ -26,18 +26,19 @@ const WATCHDOG_SCRIPT: &str = r#"trap '' HUP QUIT USR1
 while read -r line; do if [ "$line" = '?' ]; then echo; else pids=$line; fi; done
 kill -9 $pids"#;
 
-/// Signals within this time count as one: `timeout` sends one to its command, and then one to the group.
+/// Signals within this time count as one, because the `timeout` utility signals its child and then the whole process
+/// group.
 const SIGNAL_WINDOW: Duration = Duration::from_millis(30);
 
 /// How long processes may take to write their reports after the second interrupt.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The processes of one suite. Those that still run are killed when this is dropped.
+/// The processes of one suite. Dropping this value kills any that are still running.
 pub(crate) struct ChildProcesses {
-    /// The processes that run, by the order of their start.
+    /// The running processes, by start order.
     pids: BTreeMap<usize, Pid>,
     exits: JoinSet<(usize, io::Result<ExitStatus>)>,
-    /// `None` on a host without a shell. Every interrupt is passed on then.
+    /// `None` on a host without a shell, where every interrupt is forwarded.
     watchdog: Option<Watchdog>,
     interrupts: watch::Receiver<u32>,
     /// Whether signals also go to the children of the processes.
@@ -53,7 +54,8 @@ impl ChildProcesses {
         commands: impl IntoIterator<Item = Command>,
         interrupts: watch::Receiver<u32>,
     ) -> Result<Self, Error> {
-        // After Ctrl-\, Go prints its stacks and ends. This program stays to show them. The handler outlives the listener.
+        // Ignore SIGQUIT: after Ctrl-\, Go prints its stacks and exits, and Multibeam must survive to show them.
+        // Tokio's signal handler stays installed after the listener is dropped.
         drop(signal(SignalKind::quit()));
         let (mut pids, mut exits) = (BTreeMap::new(), JoinSet::new());
         for (index, mut command) in commands.into_iter().enumerate() {
@@ -79,7 +81,7 @@ impl ChildProcesses {
         Ok(children)
     }
 
-    /// Starts the real `ginkgo`. It passes no signal on, so its suites get them from here.
+    /// Starts the real `ginkgo`. It forwards no signals, so its child processes are signalled directly.
     pub(crate) fn start_ginkgo(
         ginkgo: Command,
         interrupts: watch::Receiver<u32>,
@@ -87,13 +89,12 @@ impl ChildProcesses {
         Ok(Self { signals_grandchildren: true, ..Self::start([ginkgo], interrupts)? })
     }
 
-    /// The ids of the processes that run.
+    /// The IDs of the running processes.
     pub(crate) fn pids(&self) -> impl Iterator<Item = Pid> {
         self.pids.values().copied()
     }
 
-    /// Waits until a process ends, and returns its index and status. It waits for ever if none is left. Nothing is lost
-    /// if the future is dropped.
+    /// Waits until a process exits, and returns its index and status. Waits forever if none is left. Cancel-safe.
     pub(crate) async fn next_exit(&mut self) -> Result<(usize, ExitStatus), Error> {
         loop {
             tokio::select! {
@@ -129,7 +130,7 @@ impl ChildProcesses {
             if self.signals_grandchildren { parent_pids() } else { BTreeMap::new() };
         grandchildren.retain(|_, parent| self.pids().any(|pid| pid.as_raw() == *parent));
         for pid in self.pids().chain(grandchildren.into_keys().map(Pid::from_raw)) {
-            // The process may have ended a moment ago.
+            // The process may have just exited.
             let _ = kill(pid, signal);
         }
     }
@@ -142,7 +143,7 @@ impl ChildProcesses {
     }
 }
 
-/// Waits until the time that is set, and clears it.
+/// Waits until `deadline`, and then clears it. Waits forever if it is `None`.
 async fn wait_and_clear_deadline(deadline: &mut Option<Instant>) {
     let Some(due) = *deadline else { return std::future::pending().await };
     sleep_until(due).await;
@@ -175,7 +176,7 @@ impl Watchdog {
 
 impl Drop for Watchdog {
     fn drop(&mut self) {
-        // This closes the input of the shell, which then ends.
+        // Waiting closes the shell's input, which makes it exit.
         let _ = self.0.wait();
     }
 }

@@ -1,4 +1,5 @@
-//! `ginkgo run`: takes the suites in turn. The lines on the console are Ginkgo's, because scripts look for them.
+//! Implements `ginkgo run`: builds and runs each suite in turn, either directly or with the engine behind
+//! `multibeam run`. Console messages match Ginkgo's, because scripts look for them.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -40,10 +41,11 @@ pub(crate) struct RunCommand<'a, 'b> {
     deadline: Option<Instant>,
     /// The seed of the current attempt. Without `--seed`, the engine chooses its own.
     seed: i64,
-    /// The suites that have failed, each with a remark.
+    /// The failed suites, each with a suffix for its line in the summary.
     failed_suites: Vec<(Package, String)>,
     has_programmatic_focus: bool,
-    /// The coverage profiles of the current attempt. A package that did not run may still have an older one.
+    /// The coverage profiles of the current attempt. They are listed here because a package that did not run may have a
+    /// stale profile on disk.
     profiles: Vec<PathBuf>,
 }
 
@@ -143,7 +145,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
 
     /// Chooses the seed of an attempt, and the order of its suites.
     fn shuffle(&mut self, packages: &mut Vec<Package>) {
-        // The seed is the time in seconds, as in Ginkgo, but no two attempts get the same.
+        // The seed is the time in seconds, as in Ginkgo, but differs for each attempt.
         let default_seed = (clock::now().0 / 1_000_000_000).max(self.seed.saturating_add(1));
         self.seed =
             self.command_line.flag_value("seed").and_then(parse_go_integer).unwrap_or(default_seed);
@@ -210,6 +212,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         Ok(())
     }
 
+    /// Prints the overall result, and returns the exit status.
     fn print_result(mut self, suite_count: usize) -> u8 {
         if self.failed_suites.is_empty() {
             self.context.print_line("Test Suite Passed");
@@ -241,7 +244,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         1
     }
 
-    /// Runs one of the command's `suite_count`, unless the time is up or an earlier failure has ended the command.
+    /// Runs one suite, unless the timeout has elapsed or an earlier failure has stopped the command.
     async fn run_package(
         &mut self,
         package: &Package,
@@ -304,7 +307,7 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         self.files.remove_stale(package);
         let mut mode = ExecutionMode::choose(&suite)?;
         if mode == ExecutionMode::Engine {
-            // The engine adds to the profile that it finds, and shards may share their directory.
+            // Use a private path: the engine merges into an existing profile, and shards may share a directory.
             suite.coverage_profile =
                 suite.coverage_profile.map(|_| self.files.scratch_copy_path(package, "out"));
             suite.coverage_profile.iter().cloned().for_each(remove_or_truncate);
@@ -352,7 +355,8 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         self.save_coverage_profile(&suite, mode, outcome).await.map(|()| outcome)
     }
 
-    /// Merges the coverage profiles of a suite's processes into its own. A single process has printed its coverage itself.
+    /// Merges the coverage profiles of a suite's processes into the suite's profile. Prints the coverage, unless a
+    /// single process has already done so.
     async fn save_coverage_profile(
         &mut self,
         suite: &SuiteInvocation<'_>,
@@ -406,13 +410,14 @@ impl<'a, 'b> RunCommand<'a, 'b> {
         args
     }
 
-    /// The flags that Ginkgo adds by itself. The engine has its own.
+    /// The flags that `ginkgo` passes to a suite by default. The engine sets its own defaults.
     fn default_flags(&self, binary: &Path) -> Vec<String> {
         let mut flags = vec!["--test.timeout=0".to_owned()];
         flags.extend(
             (!self.command_line.has_flag("seed")).then(|| format!("--ginkgo.seed={}", self.seed)),
         );
-        // Before Ginkgo 2.3, a suite would refuse it. A script in the place of a suite has neither text.
+        // Suites built with Ginkgo before 2.3 reject `grace-period`. A file without even `flake-attempts` is a wrapper
+        // script, which is assumed to accept the flag.
         let accepts_grace_period = binary_contains_string(binary, "grace-period")
             || !binary_contains_string(binary, "flake-attempts");
         if accepts_grace_period && !self.command_line.has_flag("grace-period") {

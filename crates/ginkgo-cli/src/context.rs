@@ -1,4 +1,4 @@
-//! The console and the signals of a command.
+//! Console output, colours, and interrupts for `multibeam ginkgo`.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -10,23 +10,23 @@ use multibeam_runner::Notices;
 use multibeam_text::ci::escape_ci_commands;
 use tokio::sync::watch;
 
-/// What a command needs of the program around it.
+/// The output streams and the interrupt signal that the caller provides.
 pub struct GinkgoCliContext<'a> {
-    /// Ginkgo's console. Nothing that suites print there is a command for a CI runner.
+    /// Ginkgo's console. CI runner commands in suite output are escaped before they are written here.
     pub out: &'a mut dyn Write,
-    /// Takes warnings, errors, and the place of each run's page.
+    /// Receives warnings, errors, and the path of each run's HTML report.
     pub notices: Notices,
-    /// How often the user has asked for the end. The first time interrupts specs, and the second kills them.
+    /// The number of user interrupts so far. The first interrupts specs, and the second kills them.
     pub interrupts: watch::Receiver<u32>,
 }
 
 impl GinkgoCliContext<'_> {
-    /// Prints a line.
+    /// Prints a line, with CI runner commands escaped.
     pub(crate) fn print_line(&mut self, line: impl Display) {
         self.print(escape_ci_commands(&format!("{line}\n")).as_bytes());
     }
 
-    /// Prints text that is safe already. As under `ginkgo`, a full disk does not stop the tests.
+    /// Prints text that is already escaped. As under `ginkgo`, a full disk does not stop the tests.
     pub(crate) fn print(&mut self, text: impl AsRef<[u8]>) {
         let _ = self.out.write_all(text.as_ref()).and_then(|()| self.out.flush());
     }
@@ -40,7 +40,7 @@ impl GinkgoCliContext<'_> {
     }
 }
 
-/// A console that interrupts the command when its reader is gone.
+/// A writer that interrupts the command on a broken pipe.
 pub(crate) struct BrokenPipeWatcher<'a> {
     pub(crate) out: &'a mut dyn Write,
     pub(crate) interrupts: &'a watch::Sender<u32>,
@@ -66,13 +66,13 @@ impl Write for BrokenPipeWatcher<'_> {
     }
 }
 
-/// Raises a count of interrupts. They are not added up: Ctrl-C also ends a reader such as `tee`, and a second interrupt
-/// would skip the clean-up.
+/// Raises the interrupt count to `at_least`, instead of incrementing it. One Ctrl-C can arrive both as a signal and as
+/// a broken pipe, by terminating a reader such as `tee`. Counting it twice would skip the suite's clean-up.
 pub(crate) fn raise_interrupt_count(interrupts: &watch::Sender<u32>, at_least: u32) {
     interrupts.send_if_modified(|count| std::mem::replace(count, at_least.max(*count)) < at_least);
 }
 
-/// The colours for a suite with these arguments. Ginkgo also has them without a terminal.
+/// The colours for a suite with these arguments. Ginkgo uses colours even without a terminal.
 pub(crate) fn palette_from_args(args: &[String]) -> Palette {
     let is_off = take_switch(&mut args.to_vec(), &["ginkgo.no-color", "ginkgo.noColor"])
         == Some(true)

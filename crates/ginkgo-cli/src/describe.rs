@@ -1,4 +1,5 @@
-//! Turns the arguments that Ginkgo would give a suite into a [`RunSpec`] for Multibeam's engine.
+//! Turns the arguments that Ginkgo would give a suite into a [`RunSpec`] for the engine: the scheduler behind
+//! `multibeam run`.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -23,13 +24,13 @@ use crate::suite::{
     take_report_flags,
 };
 
-/// Stands for no time limit.
+/// A duration long enough to act as no time limit.
 const NO_TIME_LIMIT: Duration = Duration::from_secs(30 * 86_400);
 
-/// How long a cluster may take to answer. Otherwise it is left to the suite.
+/// How long to wait for a cluster. After that, connecting is left to the suite.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// One suite, as the runner and the console need it.
+/// The runner and console settings for running one suite with the engine.
 #[derive(Debug)]
 pub(crate) struct EngineRunConfig {
     pub(crate) spec: RunSpec,
@@ -39,7 +40,7 @@ pub(crate) struct EngineRunConfig {
     pub(crate) reports: Vec<(ReportFormat, PathBuf)>,
 }
 
-/// Describes the run of a suite with the engine.
+/// Translates a suite's arguments into the engine's settings.
 pub(crate) async fn engine_run_config(
     suite: &SuiteInvocation<'_>,
 ) -> Result<EngineRunConfig, Error> {
@@ -56,12 +57,13 @@ pub(crate) async fn engine_run_config(
     // The suite reads relative paths from its own directory.
     let directory = &package.directory;
     let reports = take_report_flags(&mut other_args, directory);
-    // A suite may put other files beside its reports. That of Kubernetes does not, and its reports are large.
+    // A suite may write other files beside its reports, so it gets the report flags. Kubernetes' suite does not need
+    // them, and its reports are large.
     if !reports.is_empty() && !binary_contains_string(binary, KUBERNETES_SUITE) {
         other_args.splice(..0, reports.iter().map(|(format, path)| format.argument(path)));
     }
     let console = take_console_settings(&mut other_args)?;
-    // With Ginkgo's own flag, the process that fails begins no other spec, and the others are interrupted.
+    // With Ginkgo's own flag, the process that fails starts no other spec, and the others are interrupted.
     if fail_fast == Some(true) {
         other_args.insert(0, "--ginkgo.fail-fast=true".to_owned());
     }
@@ -118,7 +120,8 @@ pub(crate) async fn engine_run_config(
     Ok(EngineRunConfig { spec, console, palette: palette_from_args(&args), report_dir, reports })
 }
 
-/// The cluster of the suite's `--kubeconfig`, if it answers. The suite may also make it itself, or need none.
+/// The cluster of the suite's `--kubeconfig` if it is reachable, or else a placeholder: the suite may create its
+/// cluster itself, or need none.
 async fn detect_cluster(args: &[String], directory: &Path, processes: u32) -> ClusterSpec {
     let value = |name| value_of(args, name).filter(|value| !value.is_empty());
     let placeholder = ClusterSpec {
@@ -137,7 +140,7 @@ async fn detect_cluster(args: &[String], directory: &Path, processes: u32) -> Cl
         ..placeholder.clone()
     };
     let access = Access::from(&from_kubeconfig);
-    // A shard without the version of its cluster cannot be merged with the others.
+    // A shard waits longer, because its results cannot be merged without the cluster's version.
     let limit = if is_shard() { 12 * CONNECT_TIMEOUT } else { CONNECT_TIMEOUT };
     match tokio::time::timeout(limit, Cluster::connect(&access, Timeouts::default())).await {
         Ok(Ok(_)) => from_kubeconfig,
@@ -145,7 +148,8 @@ async fn detect_cluster(args: &[String], directory: &Path, processes: u32) -> Cl
     }
 }
 
-/// The name of the run and its target, which all shards of a suite share: that of the binary, or the package's path.
+/// The name of the run and of its only target, from the binary's name or the package's path. All shards of a suite get
+/// the same name.
 pub(crate) fn run_name(package: &Package) -> String {
     let name = if package.binary.is_some() { package.name.clone() } else { package.flat_name() };
     let matrix_cell =
@@ -157,7 +161,7 @@ pub(crate) fn run_name(package: &Package) -> String {
     if is_target_name(name) { name.to_owned() } else { format!("suite-{name}") }
 }
 
-/// Whether this job runs one shard.
+/// Whether this invocation runs one shard of a suite that is split across CI jobs.
 pub(crate) fn is_shard() -> bool {
     Sharding::default().shard().is_some()
 }

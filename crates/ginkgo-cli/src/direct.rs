@@ -1,13 +1,14 @@
-//! Runs a suite directly, as `ginkgo` does: each process is started once, with no discovery and no ledger.
+//! Runs a suite directly, as `ginkgo` does. Unlike `multibeam run`, this starts each process once, does not list the
+//! specs first, and keeps no record to resume from.
 //!
 //! | file | job |
 //! |---|---|
-//! | `single`, `output` | one process, and the console that it prints itself |
+//! | `single`, `output` | one process, and its console output |
 //! | `parallel` | several processes and their connections |
 //! | `session` | the answers to those processes, their console, and their merged report |
 //! | `counter` | which group each process runs next |
-//! | `filter` | keeps secrets and commands for CI runners out of what suites print |
-//! | `memory` | the pages and timings of earlier runs |
+//! | `filter` | keeps secrets and CI runner commands out of suite output |
+//! | `suite_cache` | the HTML reports and timings of earlier runs |
 
 mod counter;
 mod filter;

@@ -1,4 +1,5 @@
-//! Runs one suite of `multibeam ginkgo` with Multibeam's engine (discovery and a ledger), and shows Ginkgo's console.
+//! Runs one suite of `multibeam ginkgo` with the engine behind `multibeam run`, and prints Ginkgo's console output. The
+//! engine lists the specs first, and records each result on disk, in the run's *ledger*.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use crate::describe::EngineRunConfig;
 use crate::record::{InvocationRecord, kept_results_directory};
 use crate::suite::SuiteExit;
 
-/// How often the console is brought up to date.
+/// How often the console is updated.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(100);
 
 impl GinkgoCliContext<'_> {
@@ -39,7 +40,8 @@ impl GinkgoCliContext<'_> {
         let location =
             Location { results: Some(self.results_directory(&spec.name)), ..Location::default() };
         let run = Run::from_spec(spec).at(location).report_dir(report_dir);
-        // As under Ginkgo, the suite alone creates things in the cluster, and decides whether it is ready.
+        // Turn off the cluster health probe. As under Ginkgo, only the suite may create objects in the cluster, or
+        // decide whether the cluster is ready.
         let run = run.probe(Some(multibeam_runner::ProbeMode::Off)).keep_arguments();
         let mut run = run.notices(self.notices.clone()).start();
         let (mut report_feed, mut has_started, mut suite_outcome) =
@@ -68,14 +70,14 @@ impl GinkgoCliContext<'_> {
                 event = run.next_event() => match event {
                     Some(Event::Starting { .. }) => has_started = true,
                     Some(Event::Reports(mut feeds)) => report_feed = feeds.pop(),
-                    // What the missed events have said is only in the status.
+                    // A snapshot means that events were missed, so take the readiness warnings from the current status.
                     Some(Event::Snapshot(_)) => {
                         for cluster in run.status().clusters.iter().filter(|cluster| cluster.unready) {
                             self.notices.warn(&cluster.detail);
                         }
                     }
                     Some(Event::Run(event)) => self.warn_about_event(&event.what),
-                    // The ledger is still open.
+                    // Read the final report now, while the ledger is still open.
                     Some(Event::Ended) => {
                         let Some(report) = report_feed.take().map(|report_feed| report_feed.end(&mut render_piece)) else { continue };
                         suite_outcome = report.or_fail(ErrorKind::Environment).and_then(|report| {
@@ -93,7 +95,7 @@ impl GinkgoCliContext<'_> {
                     drop(report_feed.as_mut().map(|report_feed| report_feed.advance(&mut render_piece)));
                     drop(console.as_mut().map(|console| console.add_progress_report(&report)));
                 }
-                // An error shows again at the end.
+                // Errors are ignored here, because they recur at the end.
                 _ = refresh.tick() => drop(report_feed.as_mut().map(|report_feed| report_feed.advance(&mut render_piece))),
                 Ok(()) = self.interrupts.changed() => {
                     if !has_started {
@@ -103,7 +105,7 @@ impl GinkgoCliContext<'_> {
                         pending_cancels.push(run.control().cancel(std::mem::replace(&mut is_cancelled, true)));
                     }
                 }
-                // It fails only if the run is over.
+                // Cancelling fails only if the run is over.
                 Some(_) = pending_cancels.next() => {}
             }
             let text = console.as_mut().map(|console| console.take(escape_ci_commands));
@@ -128,7 +130,7 @@ impl GinkgoCliContext<'_> {
         })
     }
 
-    /// Prints a warning for an event that Ginkgo's console has no place for.
+    /// Prints a warning for an event that Ginkgo's console cannot show.
     fn warn_about_event(&self, event: &EventKind) {
         match event {
             EventKind::Warning { message } => self.notices.warn(message),
@@ -143,13 +145,14 @@ impl GinkgoCliContext<'_> {
         }
     }
 
-    /// Where the results go. Those of a shard are needed afterwards. Others must not litter the user's directory.
+    /// The results directory. Results that are not needed afterwards go to the cache, to keep the user's directory
+    /// clean.
     fn results_directory(&self, name: &str) -> PathBuf {
         if let Some(results) = kept_results_directory() {
             return results;
         }
         let results = cache::directory(&self.notices).join("ginkgo").join(name);
-        // Another command may still be at one of the runs.
+        // Another command may still be using one of the runs.
         remove_old_runs(&results, |run| {
             let run = RunDirectory::at(run);
             has_run_here(&run) && !observe_phase(&run).is_active()
@@ -158,7 +161,8 @@ impl GinkgoCliContext<'_> {
     }
 }
 
-/// A report as it is in Ginkgo's files. They lack the node that writes them, unless it has failed.
+/// A view of a report without Ginkgo's autogenerated report-writing node, unless that node failed. Ginkgo's own report
+/// files omit the node too.
 struct ReportFileView<'a, S> {
     source: &'a S,
     indexes: Vec<usize>,

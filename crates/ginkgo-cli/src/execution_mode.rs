@@ -1,4 +1,4 @@
-//! Chooses how a suite runs.
+//! Chooses whether `multibeam ginkgo` runs a suite directly or with Multibeam's engine.
 
 use multibeam_ginkgo::argv::given::value_of;
 use multibeam_runner::Error;
@@ -12,11 +12,14 @@ use crate::suite::{DRY_RUN_FLAGS, SuiteInvocation};
 /// How a test binary runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ExecutionMode {
-    /// In one process and without a page, because it runs no specs.
+    /// In one process and without an HTML report, because no specs run.
     Plain,
+    /// Directly, in one process.
     Single,
+    /// Directly, in several processes.
     Parallel,
-    /// With discovery and a ledger, for results that are kept, and for clusters.
+    /// With the engine of `multibeam run`, which lists the specs first and records each result on disk. Used when
+    /// results are kept, or when the suite tests a cluster.
     Engine,
 }
 

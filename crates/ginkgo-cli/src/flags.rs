@@ -12,29 +12,29 @@ use self::FlagPurpose::{Build, Cli, Delegated, Ignored, Suite};
 use self::ValueType::{List, Number, Switch, Text, Time};
 use crate::release::{GinkgoRelease, PASSES_SEED_ZERO, STRICT_ARGUMENTS, TRIMS_SKIP_PACKAGE};
 
-/// What a flag takes.
+/// The type of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ValueType {
     Switch,
     Number,
     Time,
     Text,
-    /// A text, any number of times.
+    /// A repeatable string.
     List,
 }
 
-/// Who a flag is for.
+/// Which component a flag is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FlagPurpose {
-    /// This command.
+    /// `multibeam ginkgo` itself.
     Cli,
     /// The suite, with `ginkgo.` before its name.
     Suite,
     /// `go test -c`.
     Build,
-    /// Nobody: it changes neither what runs nor what is written.
+    /// None: the flag changes neither what runs nor what is written.
     Ignored,
-    /// Ginkgo's own command, which then gets the whole command line.
+    /// The real `ginkgo`, which then gets the whole command line.
     Delegated,
 }
 
@@ -69,7 +69,7 @@ const FLAGS: &[(FlagPurpose, ValueType, &str)] = &[
     (Delegated, Switch, "fd"),
 ];
 
-/// The commands that only Ginkgo's own program has.
+/// The subcommands that only the real `ginkgo` has.
 const DELEGATED_COMMANDS: &str =
     "watch bootstrap generate labels outline list-pending unfocus completion convert blur nodot";
 
@@ -80,27 +80,28 @@ const BUILD_COMMAND_FLAGS: [&str; 6] =
 /// A command line of `ginkgo`.
 #[derive(Debug, Default)]
 pub(crate) struct CommandLine {
-    /// The flags by their current names, in order. As in Ginkgo, one that is false, zero, or empty is not set.
+    /// The flags that are set, in order, under their non-deprecated names. As in Ginkgo, a false, zero, or empty flag
+    /// counts as unset.
     flags: Vec<(FlagPurpose, &'static str, String)>,
     /// The names of all flags, as they were given.
     given_names: Vec<String>,
-    /// The release that gives the line its meaning.
+    /// The Ginkgo release by whose rules the command line is interpreted.
     pub(crate) release: GinkgoRelease,
-    /// Warnings about words that mean something surprising to that release.
+    /// Warnings about arguments that this release interprets in a surprising way.
     pub(crate) warnings: Vec<String>,
     /// Whether the command is `build`.
     pub(crate) is_build: bool,
-    /// The first command or flag that needs Ginkgo's own program.
+    /// The first subcommand or flag that needs the real `ginkgo`.
     pub(crate) delegated_feature: Option<String>,
     /// Warnings about flags that Ginkgo has deprecated.
     pub(crate) deprecations: Vec<String>,
     pub(crate) packages: Vec<String>,
-    /// All that follows `--`.
+    /// The arguments after `--`.
     pub(crate) suite_args: Vec<String>,
 }
 
 impl CommandLine {
-    /// Reads what all releases read alike. [`Self::for_release`] does the rest.
+    /// Parses the parts that all Ginkgo releases agree on. [`Self::for_release`] does the rest.
     pub(crate) fn parse(args: &[String]) -> Result<Self, Error> {
         let ginkgo_args = args.split(|arg| arg == "--").next().unwrap_or_default();
         let suite_args = args.get(ginkgo_args.len() + 1..).unwrap_or_default().to_vec();
@@ -125,7 +126,7 @@ impl CommandLine {
         Ok(line)
     }
 
-    /// The line as a release understands it.
+    /// Applies the rules of a specific Ginkgo release.
     pub(crate) fn for_release(mut self, release: GinkgoRelease) -> Result<Self, Error> {
         self.release = release;
         if let Some(first) = self.packages.iter().position(|arg| is_flag(arg)) {
@@ -148,7 +149,9 @@ impl CommandLine {
         Ok(self)
     }
 
-    /// A word that the project's own `ginkgo` may refuse, or know better. Binaries need not be of the project.
+    /// A subcommand or flag that must be delegated to the project's `ginkgo`: a word that may be a subcommand of a
+    /// newer release, or a flag that this release or subcommand may reject. Flags are not delegated if only prebuilt
+    /// binaries run, because those may not belong to the project.
     fn release_dependent_feature(&self) -> Option<String> {
         let first = self.packages.first();
         if self.release.0.is_some_and(Version::is_newer_than_known)
@@ -171,7 +174,7 @@ impl CommandLine {
         (self.release.0.is_some() && !has_only_binaries).then(|| format!("--{flag}"))
     }
 
-    /// The texts of `--skip-package`.
+    /// The comma-separated substrings of `--skip-package`.
     pub(crate) fn skip_package_patterns(&self) -> impl Iterator<Item = &str> {
         let parts = self.flag_value("skip-package").into_iter().flat_map(|parts| parts.split(','));
         parts.filter_map(|part| {
@@ -207,7 +210,7 @@ impl CommandLine {
         };
         let invalid_value =
             || Error::input(format!("invalid value {value:?} for flag -{given_name}"));
-        // `--succinct=false` keeps several suites from being shown succinctly.
+        // `--succinct=false` counts as set, because it overrides the succinct default for several suites.
         let is_set = is_set.ok_or_else(invalid_value)? || name == "succinct";
         if purpose == Delegated && is_set {
             self.delegated_feature.get_or_insert_with(|| format!("--{given_name}"));
@@ -235,13 +238,13 @@ impl CommandLine {
         parse_go_integer(self.flag_value(name)?)?.try_into().ok()
     }
 
-    /// The flags with one purpose, as arguments that begin with `prefix`.
+    /// The flags with one purpose, as `name=value` arguments that start with `prefix`.
     pub(crate) fn arguments(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
         let flags = self.flags.iter().filter(|flag| flag.0 == purpose);
         flags.map(|(_, name, value)| format!("{prefix}{name}={value}")).collect()
     }
 
-    /// The flags with one purpose as Ginkgo passes them on, with `prefix` before their names.
+    /// The flags with one purpose as Ginkgo forwards them, with `prefix` before their names.
     pub(crate) fn forwarded_args(&self, purpose: FlagPurpose, prefix: &str) -> Vec<String> {
         let export = |(_, name, value): &(FlagPurpose, &str, String)| {
             let value = match look_up_flag(name)?.1 {
@@ -258,7 +261,7 @@ impl CommandLine {
     }
 }
 
-/// The purpose, the value, and the current name of a flag.
+/// The purpose, the value type, and the current name of a flag.
 fn look_up_flag(given_name: &str) -> Option<(FlagPurpose, ValueType, &'static str)> {
     FLAGS.iter().find_map(|(purpose, kind, flags)| {
         let flag = flags.split(' ').find(|flag| flag.split('|').any(|name| name == given_name))?;
@@ -270,7 +273,7 @@ fn is_flag(arg: &str) -> bool {
     arg.len() > 1 && arg.starts_with('-')
 }
 
-/// Whether a word names a suite that was built before.
+/// Whether an argument names a prebuilt test binary.
 pub(crate) fn is_test_binary(arg: &str) -> bool {
     [".test", ".exe"].iter().any(|ending| arg.ends_with(ending)) && Path::new(arg).is_file()
 }
@@ -279,7 +282,7 @@ fn names_suites(arg: &str) -> bool {
     is_test_binary(arg) || Path::new(arg.trim_end_matches("/...")).is_dir()
 }
 
-/// A number as Go reads it: after a zero it is octal. Rarer forms are left to Ginkgo's own command.
+/// Parses an integer as Go does: a leading zero means octal. Rarer forms are left to the real `ginkgo`.
 pub(crate) fn parse_go_integer(text: &str) -> Option<i64> {
     let is_octal = text.trim_start_matches(['+', '-']).starts_with('0');
     i64::from_str_radix(text, if is_octal { 8 } else { 10 }).ok()

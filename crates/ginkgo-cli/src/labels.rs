@@ -1,4 +1,4 @@
-//! The labels of a run. Ginkgo's command line has no place for them, so they come from a variable.
+//! Reads a run's labels from `MULTIBEAM_LABELS`, because Ginkgo's command line has no flag for them.
 
 use std::collections::BTreeMap;
 

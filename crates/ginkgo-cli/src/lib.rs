@@ -1,16 +1,18 @@
-//! `multibeam ginkgo`: runs the command lines of the `ginkgo` command.
+//! `multibeam ginkgo`: a drop-in replacement for the `ginkgo` command. A suite runs either directly, as with `ginkgo`,
+//! or with the *engine* behind `multibeam run`, which lists the specs first (discovery) and records each result on disk
+//! (the ledger).
 //!
 //! | file | job |
 //! |---|---|
-//! | `flags`, `release` | read the command line as the project's version of Ginkgo does |
-//! | `project` | hands other commands to the `ginkgo` of the project's go.mod |
-//! | `packages`, `builds`, `places` | find the suites, and build them |
-//! | `binary` | searches a suite for texts |
-//! | `command`, `way` | take the suites in turn, and choose one of the next two ways for each |
+//! | `flags`, `release` | parse the command line as the project's version of Ginkgo does |
+//! | `project` | delegates other commands to the `ginkgo` of the project's go.mod |
+//! | `packages`, `builds`, `binary_paths` | find the suites, and build them |
+//! | `binary` | searches a test binary for strings |
+//! | `command`, `execution_mode` | run the suites in turn, each directly or with the engine |
 //! | `direct` | runs a suite as `ginkgo` does |
 //! | `describe`, `engine` | run a suite with discovery and a ledger |
 //! | `reports` | puts reports and coverage profiles where Ginkgo does |
-//! | `record` | tells `merge` how the command has ended |
+//! | `record` | records the command's result for `merge` |
 
 mod binary;
 mod binary_paths;
@@ -70,7 +72,7 @@ MULTIBEAM_NAME=NAME    Name of the matrix cell, for `multibeam merge`
 MULTIBEAM_LABELS=K=V   Comma-separated labels for `multibeam compare` and `grid`
 MULTIBEAM_RESULTS=DIR  Write full results there. Default for a shard: ./results";
 
-/// Runs a command line of `ginkgo`, and gives its exit status.
+/// Runs a `ginkgo` command line, and returns its exit status.
 ///
 /// # Errors
 /// When the command line is wrong, or a report cannot be written. Ginkgo's exit status is 1 then.
@@ -120,7 +122,8 @@ async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<
     let directory =
         if GoModule::containing(&directory).is_some() { directory } else { working_dir.clone() };
     let release = GinkgoRelease::detect(&[&directory, &working_dir]);
-    // Another release, or a fork, may know the flag. Otherwise it refuses the line in its own words.
+    // If parsing failed, try the project's own `ginkgo`: another release or a fork may accept the command line.
+    // Otherwise that `ginkgo` prints its own error.
     if command_line.is_err()
         && release.0.is_some()
         && kept_results_directory().is_none()
@@ -156,7 +159,8 @@ async fn dispatch(args: &[String], mut context: GinkgoCliContext<'_>) -> Result<
     }
 }
 
-/// The version line. In a project it is exactly what the project's `ginkgo` prints, as Makefiles compare it with go.mod.
+/// The version line. Inside a Go module that uses Ginkgo, the line matches the real `ginkgo` exactly, because Makefiles
+/// compare the version with go.mod.
 fn version(working_dir: &Path) -> String {
     match GoModule::containing(working_dir).as_ref().and_then(GoModule::ginkgo_version) {
         Some(version) => format!("Ginkgo Version {version}"),
@@ -179,7 +183,8 @@ async fn run_suites(
     if std::env::var_os("ACK_GINKGO_DEPRECATIONS").is_none() {
         command_line.deprecations.iter().for_each(|warning| context.notices.warn(warning));
     }
-    // The binaries of read-only packages are built there, and the system's temporary directory may not allow programs.
+    // The binaries of read-only packages are built in the cache, because the system's temporary directory may be
+    // `noexec`.
     let cache = multibeam_runner::suites::cache::directory(&context.notices);
     let scratch =
         tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(cache);

@@ -1,4 +1,4 @@
-//! Finds the suites that a command line names.
+//! Finds the Go test packages and prebuilt binaries that a `ginkgo` command line names.
 
 use std::fs;
 use std::path::{Component, Path, PathBuf};
@@ -12,7 +12,7 @@ use crate::release::{FINDS_ENTRYPOINT_TEST, GinkgoRelease};
 /// The largest test file that is searched for an import of Ginkgo.
 const MAX_SOURCE_BYTES: usize = 64 << 20;
 
-/// What shows that a package uses Ginkgo.
+/// Source fragments that show that a package uses Ginkgo.
 const GINKGO_MARKERS: [&str; 4] =
     ["package ginkgo", "/ginkgo\"", "/ginkgo/v2\"", "/ginkgo/v2/dsl/"];
 
@@ -27,13 +27,13 @@ pub(crate) struct Package {
     pub(crate) display_path: String,
     /// The name of the directory, or of the binary without `.test`.
     pub(crate) name: String,
-    /// The binary, if it was built before.
+    /// The binary, if it is prebuilt.
     pub(crate) binary: Option<PathBuf>,
     /// Whether the package uses Ginkgo. Otherwise it has only plain Go tests.
     pub(crate) is_ginkgo: bool,
 }
 
-/// The suites of a command line that is given in the directory `working_dir`.
+/// The suites that a command line names, with paths resolved against `working_dir`.
 pub(crate) fn find(command_line: &CommandLine, working_dir: &Path) -> Result<Vec<Package>, Error> {
     let mut packages = Vec::new();
     for arg in command_line
@@ -45,7 +45,7 @@ pub(crate) fn find(command_line: &CommandLine, working_dir: &Path) -> Result<Vec
         let recursion_root = arg.strip_suffix("/...").filter(|path| !path.is_empty());
         let path = absolute_path(working_dir, recursion_root.unwrap_or(arg));
         match path.parent() {
-            // Scripts give an empty variable in quotes.
+            // Scripts may pass a quoted empty variable.
             _ if arg.is_empty() => {}
             Some(directory) if is_test_binary(arg) => {
                 let name = path.file_stem().unwrap_or_default().to_string_lossy();
@@ -53,7 +53,7 @@ pub(crate) fn find(command_line: &CommandLine, working_dir: &Path) -> Result<Vec
                 let package = Package::in_directory(directory, working_dir);
                 packages.push(Package { name, binary: Some(path), ..package });
             }
-            // Ginkgo passes over it, and so hides a typing mistake if there are other suites.
+            // Ginkgo ignores such a path. Reject it here, because a typo would go unnoticed if other suites are listed.
             _ if !path.is_dir() => {
                 let message = format!("expected a directory or a .test binary, got {arg:?}");
                 return Err(Error::input(message));
@@ -113,7 +113,7 @@ impl Package {
         }
     }
 
-    /// The package's path as one name, which begins the names of its files in `--output-dir`.
+    /// The package's path flattened into one name, which prefixes its files in `--output-dir`.
     pub(crate) fn flat_name(&self) -> String {
         match self.display_path.trim_start_matches(['.', '/']) {
             "" => self.name.clone(),
@@ -126,7 +126,7 @@ impl Package {
         command_line.skip_package_patterns().any(|part| self.display_path.contains(part))
     }
 
-    /// The one test function that calls `RunSpecs`, if the package has Ginkgo 2.35 or newer. Older ones do not look for it.
+    /// The one test function that calls `RunSpecs`. `None` before Ginkgo 2.35, which introduced this lookup.
     pub(crate) fn entrypoint_test(&self) -> Option<String> {
         if GinkgoRelease::detect(&[&self.directory]).0? < FINDS_ENTRYPOINT_TEST {
             return None;
@@ -148,7 +148,7 @@ fn only_caller_of_run_specs(source: &str) -> Option<&str> {
     (is_inside && is_code && is_test && !after.contains("RunSpecs(")).then_some(name)
 }
 
-/// Ginkgo's warning about packages of a module with another version, if there are any.
+/// Ginkgo's warning about packages whose Ginkgo version differs from the emulated one, if there are any.
 pub(crate) fn version_mismatch_warning(
     packages: &[Package],
     command_line: &CommandLine,
@@ -159,7 +159,7 @@ pub(crate) fn version_mismatch_warning(
     )
 }
 
-/// The working directory as Go finds it: with the links by which the shell has entered it.
+/// The working directory as Go finds it, keeping the symlinks in `$PWD`.
 pub(crate) fn working_directory() -> std::io::Result<PathBuf> {
     let real = std::env::current_dir()?;
     let logical = std::env::var_os("PWD")
@@ -168,7 +168,7 @@ pub(crate) fn working_directory() -> std::io::Result<PathBuf> {
     Ok(logical.filter(|path| path.canonicalize().is_ok_and(|path| path == real)).unwrap_or(real))
 }
 
-/// The absolute form of a path that is given in `working_dir`. Links stay, unless `..` leads out of one.
+/// Resolves `path` against `working_dir`. Symlinks are kept, unless `..` leads out of one.
 pub(crate) fn absolute_path(working_dir: &Path, path: &str) -> PathBuf {
     let joined = working_dir.join(path);
     let logical = normalize_path(&joined);
@@ -179,7 +179,7 @@ pub(crate) fn absolute_path(working_dir: &Path, path: &str) -> PathBuf {
         .unwrap_or(logical)
 }
 
-/// An absolute path without `.` and `..`. Links stay, as in Go.
+/// Removes `.` and `..` from an absolute path. Symlinks are not resolved, as in Go.
 pub(crate) fn normalize_path(path: &Path) -> PathBuf {
     path.components().fold(PathBuf::new(), |mut path, part| {
         match part {

@@ -1,4 +1,4 @@
-//! The Go module of the user, and the real `ginkgo` of its version, which gets what this program does not do itself.
+//! Reads the user's Go module, and delegates unsupported commands to the real `ginkgo` at that module's version.
 
 use std::fs::{self, File};
 use std::os::unix::process::ExitStatusExt as _;
@@ -58,7 +58,8 @@ pub(crate) fn go_command() -> Command {
     go
 }
 
-/// Runs a command line with the `ginkgo` of the module around `directory`. `feature` is the command or flag that needs it.
+/// Runs a command line with the `ginkgo` of the module that contains `directory`. `feature` is the subcommand or flag
+/// that needs it.
 pub(crate) async fn delegate_to_ginkgo(
     feature: &str,
     args: &[String],
@@ -76,7 +77,7 @@ pub(crate) async fn delegate_to_ginkgo(
         module.root.join("go.mod").display()
     ));
     let bin_dir = cache_directory_for("ginkgo-commands", &module.root, &context.notices);
-    // A new project gets its first test files before it requires Ginkgo.
+    // `bootstrap` and `generate` may run before go.mod requires Ginkgo, so they fall back to the newest known version.
     let is_scaffolding = args.first().is_some_and(|name| name == "bootstrap" || name == "generate");
     let newest = is_scaffolding.then(|| Version::NEWEST.to_string());
     let version = module.ginkgo_version().or(newest.as_deref());
@@ -97,13 +98,13 @@ pub(crate) async fn delegate_to_ginkgo(
     Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
 }
 
-/// Brings `ginkgo` in the directory `bin_dir` up to date.
+/// Builds or updates the `ginkgo` binary in `bin_dir`.
 async fn build_ginkgo(
     module: &GoModule,
     version: Option<&str>,
     bin_dir: &Path,
 ) -> Result<(), Error> {
-    // Go may write the program in place, so two commands must not build it at once.
+    // Go may write the binary in place, so two commands must not build it at once.
     let lock = fs::create_dir_all(bin_dir).and_then(|()| File::create(bin_dir.join("lock")));
     let lock = lock.map_err(|error| write_error(bin_dir, error))?;
     let _lock = tokio::task::spawn_blocking(move || lock.lock().map(|()| lock)).await;
@@ -116,7 +117,7 @@ async fn build_ginkgo(
         }
     };
     let Err(error) = install(go_command(), "").await else { return Ok(()) };
-    // The vendor directory or go.sum may lack what only the command needs.
+    // The vendor directory or go.sum may lack dependencies that only the `ginkgo` command needs.
     let Some(version) = version else { return Err(error) };
     let mut go = go_command();
     go.env("GOFLAGS", "-mod=mod").env("GOWORK", "off");

@@ -1,4 +1,5 @@
-//! Records how `multibeam ginkgo` has ended, so that `multibeam merge` also sees the failures that left no results.
+//! Records the result of one `multibeam ginkgo` invocation. `multibeam merge`, which combines the results of several CI
+//! jobs, then also sees failures that produced no test results, such as compile errors.
 
 use std::path::{Path, PathBuf};
 
@@ -14,7 +15,7 @@ use crate::packages::Package;
 use crate::project::GoModule;
 use crate::suite::FOCUS_EXIT_STATUS;
 
-/// The record of this command, if it has one.
+/// The record of this invocation. It does nothing if results are not kept.
 pub(crate) struct InvocationRecord(Option<CommandRecorder>);
 
 /// The results directory, if the user wants the results afterwards.
@@ -26,7 +27,7 @@ pub(crate) fn kept_results_directory() -> Option<PathBuf> {
 impl InvocationRecord {
     pub(crate) fn start(args: &[String], working_dir: &Path) -> Result<Self, Error> {
         let mut key = invocation_key(args, working_dir);
-        // Commands with other labels are other cells, and no tries of this one.
+        // An invocation with different labels is another matrix cell, not a retry of this one.
         key.extend(labels_from_env()?.iter().map(|label| format!(" {label:?}")));
         let start_recorder =
             |results| CommandRecorder::start(results, &key, Sharding::default().shard());
@@ -41,7 +42,7 @@ impl InvocationRecord {
         self.0.as_mut().map_or(Ok(()), |recorder| recorder.add_profile(profile))
     }
 
-    /// Adds a package that has failed, and has no run that says so.
+    /// Records a package that failed without leaving run results.
     pub(crate) fn add_failure(&mut self, package: &Package) {
         if let Some(recorder) = &mut self.0 {
             let name = package.flat_name();
@@ -49,7 +50,7 @@ impl InvocationRecord {
         }
     }
 
-    /// Ends the record with the exit status of the command, and gives that back.
+    /// Completes the record with the command's exit status, and returns that status.
     pub(crate) fn finish(self, status: Result<u8, Error>) -> Result<u8, Error> {
         let Some(mut recorder) = self.0 else { return status };
         let failure = match status {
@@ -68,7 +69,7 @@ impl InvocationRecord {
     }
 }
 
-/// What all tries of this command have in common, and no other command of the pipeline.
+/// A key that all retries of this command share, and no other command in the pipeline has.
 fn invocation_key(args: &[String], working_dir: &Path) -> String {
     let args = CommandLine::parse(args).map_or_else(
         |_| vec![args.to_vec()],
@@ -85,7 +86,7 @@ fn invocation_key(args: &[String], working_dir: &Path) -> String {
     let shard = Sharding::default().shard().map(|shard| shard.to_string());
     let matrix_cell = std::env::var("MULTIBEAM_NAME").ok();
     let key = format!("{shard:?} {matrix_cell:?} {} {args:?}", working_dir.display());
-    // Another runner has the source in another directory.
+    // A retry on another CI runner may have the source in another directory.
     let portable_key = GoModule::containing(working_dir).and_then(|GoModule { root, go_mod }| {
         Some(key.replace(root.to_str()?, go_mod.lines().find(|line| line.starts_with("module"))?))
     });

@@ -1,4 +1,4 @@
-//! The release of the `ginkgo` command that this program stands in for, and what differs between releases.
+//! The release of the `ginkgo` command that Multibeam emulates, and the differences between releases.
 
 use std::collections::BTreeMap;
 use std::num::NonZero;
@@ -11,13 +11,13 @@ use multibeam_runner::files::read_text;
 
 use crate::project::GoModule;
 
-/// Since this release, a suite gets `--seed=0`.
+/// Since this release, `--seed=0` is forwarded to the suite.
 pub(crate) const PASSES_SEED_ZERO: Version = Version::new(2, 17, 1);
 /// Since this release, `build` prints the path of a binary instead of its name.
 pub(crate) const PRINTS_BUILT_PATH: Version = Version::new(2, 20, 0);
-/// Since this release, a flag after the packages and a path for a profile are errors.
+/// Since this release, a flag after the package list is an error, and so is a profile name with a directory in it.
 pub(crate) const STRICT_ARGUMENTS: Version = Version::new(2, 23, 1);
-/// Since this release, a binary for a run has no symbols.
+/// Since this release, `ginkgo run` builds binaries without symbols.
 pub(crate) const STRIPS_SYMBOLS: Version = Version::new(2, 23, 2);
 /// Since this release, `-p` follows `GOMAXPROCS` and the quota of a container.
 const FOLLOWS_CPU_QUOTA: Version = Version::new(2, 23, 4);
@@ -26,7 +26,7 @@ pub(crate) const FINDS_ENTRYPOINT_TEST: Version = Version::new(2, 35, 0);
 /// Since this release, the parts of `--skip-package` are trimmed, and empty ones do not count.
 pub(crate) const TRIMS_SKIP_PACKAGE: Version = Version::new(2, 36, 0);
 
-/// The first release with each flag that is younger than the oldest supported release.
+/// The flags added after the oldest supported release, each with its first release.
 const NEW_FLAGS: [(&str, Version); 9] = [
     ("github-output", Version::new(2, 17, 0)),
     ("fail-on-empty", Version::new(2, 18, 0)),
@@ -39,7 +39,7 @@ const NEW_FLAGS: [(&str, Version); 9] = [
     ("test.failfast", Version::new(2, 36, 0)),
 ];
 
-/// The version of Ginkgo in a go.mod. Without one, the newest release counts.
+/// The version of Ginkgo in a go.mod. `None` behaves as the newest release.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct GinkgoRelease(pub(crate) Option<Version>);
 
@@ -71,7 +71,7 @@ impl GinkgoRelease {
         u32::try_from(count - usize::from(count > 4)).unwrap_or(u32::MAX).min(MAX_PROCESSES)
     }
 
-    /// Ginkgo's warning about `packages` whose version is not the one that this program behaves as.
+    /// Ginkgo's warning about `packages` whose Ginkgo version differs from the emulated one.
     pub(crate) fn version_mismatch_warning<'a>(
         self,
         packages: impl Iterator<Item = (&'a str, Self)>,
@@ -96,7 +96,7 @@ impl GinkgoRelease {
     }
 }
 
-/// The number of processors that this program may run on, whatever its quota is.
+/// The number of CPUs in this process's affinity mask, ignoring any quota.
 fn allowed_cpus() -> Option<NonZero<usize>> {
     let status = read_text(Path::new("/proc/self/status")).ok()?;
     let mask = status.lines().find_map(|line| line.strip_prefix("Cpus_allowed:"))?;

@@ -1,4 +1,4 @@
-//! Report files and coverage profiles: one for each suite, which are merged in the end, where Ginkgo puts them.
+//! Chooses the paths of each suite's report files and coverage profile as Ginkgo does, and merges them at the end.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
@@ -70,14 +70,13 @@ impl ReportFormat {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct OutputFiles<'a> {
     pub(crate) command_line: &'a CommandLine,
-    /// The working directory.
     pub(crate) working_dir: &'a Path,
-    /// A directory that is removed in the end.
+    /// A temporary directory, removed when the command exits.
     pub(crate) scratch_dir: &'a Path,
 }
 
 impl OutputFiles<'_> {
-    /// The reports of a suite.
+    /// The paths of a suite's report files.
     pub(crate) fn report_paths(self, package: &Package) -> Vec<(ReportFormat, PathBuf)> {
         let with_path = |format: ReportFormat| {
             Some((
@@ -92,7 +91,7 @@ impl OutputFiles<'_> {
         ReportFormat::ALL.into_iter().filter(|_| package.is_ginkgo).filter_map(with_path).collect()
     }
 
-    /// The name of coverage profiles, if they are wanted.
+    /// The file name of coverage profiles, if coverage is requested.
     pub(crate) fn profile_name(&self) -> Option<&str> {
         let is_requested =
             ["cover", "covermode", "coverpkg"].iter().any(|flag| self.command_line.has_flag(flag));
@@ -104,7 +103,7 @@ impl OutputFiles<'_> {
         Some(self.suite_file_path(package, self.profile_name()?, SEPARATE_PROFILES_FLAG))
     }
 
-    /// The path that Ginkgo tells a suite for a file. `keep_flag` is the flag with which the file stays there.
+    /// The path at which Ginkgo has a suite write a file. `keep_flag` is the flag that keeps the file there, unmerged.
     fn suite_file_path(self, package: &Package, name: &str, keep_flag: &str) -> PathBuf {
         normalize_path(&match self.command_line.flag_value("output-dir") {
             Some(directory) => absolute_path(self.working_dir, directory)
@@ -116,7 +115,8 @@ impl OutputFiles<'_> {
         })
     }
 
-    /// The path of a private copy of a suite's file. Two suites can have the same path for the file itself.
+    /// The path of a private copy of a suite's report or profile. The copy is needed because two suites may write to
+    /// the same path.
     pub(crate) fn scratch_copy_path(self, package: &Package, extension: &str) -> PathBuf {
         self.scratch_dir.join(format!("{}.{extension}", package.number))
     }
@@ -136,7 +136,7 @@ impl OutputFiles<'_> {
         Ok(())
     }
 
-    /// The path of the file into which those of all suites are merged.
+    /// The path of the merged file for all suites.
     pub(crate) fn merged_path(self, name: &str) -> PathBuf {
         match self.command_line.flag_value("output-dir") {
             Some(directory) => self.working_dir.join(directory).join(name.trim_start_matches('/')),
@@ -175,7 +175,7 @@ impl OutputFiles<'_> {
         self.report_paths(package).iter().any(|(_, path)| !has_content(path))
     }
 
-    /// Merges the files of all suites, unless they are to be kept apart. Returns the sum of the coverage `profiles`.
+    /// Merges the files of all suites, unless they are to be kept separate. Returns the merged coverage profile.
     pub(crate) fn merge(
         self,
         packages: &[Package],
@@ -211,7 +211,7 @@ impl OutputFiles<'_> {
         Ok(merged_profile)
     }
 
-    /// The name of the coverage profile of all suites, if one is wanted.
+    /// The file name of the merged coverage profile, if one is requested.
     pub(crate) fn merged_profile_name(&self) -> Option<&str> {
         self.profile_name().filter(|_| !self.command_line.has_flag(SEPARATE_PROFILES_FLAG))
     }
@@ -220,7 +220,7 @@ impl OutputFiles<'_> {
 /// Removes a file. A link, or a file that is mounted into a container, is emptied instead.
 pub(crate) fn remove_or_truncate(path: PathBuf) {
     if path.is_file() && (path.is_symlink() || fs::remove_file(&path).is_err()) {
-        // If this fails, the file cannot be written either, and that is reported.
+        // Ignore errors: writing the file later would fail too, and report the problem.
         let _ = File::create(path);
     }
 }
@@ -229,7 +229,7 @@ fn has_content(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.len() > 0)
 }
 
-/// Sums up the `profile` in a file as Ginkgo does: `coverage: 75.0% of statements`.
+/// Summarizes `profile`, which is stored at `path`, as Ginkgo does: `coverage: 75.0% of statements`.
 pub(crate) async fn coverage_summary(path: &Path, profile: &str) -> String {
     let percent =
         percent_in_functions(path).await.unwrap_or_else(|| percent_of_all_statements(profile));
@@ -240,7 +240,7 @@ pub(crate) async fn coverage_summary(path: &Path, profile: &str) -> String {
     }
 }
 
-/// The figure of Go's tool, which needs the source. It leaves out functions that are values of a package's variables.
+/// The total of `go tool cover -func`, which needs the source. It omits function literals in package variables.
 async fn percent_in_functions(path: &Path) -> Option<f64> {
     let path = Some(path).filter(|path| path.is_file())?;
     let output = go_command().args(["tool", "cover", "-func"]).arg(path).output().await.ok()?;
@@ -275,7 +275,7 @@ fn merge_json(files: &[PathBuf], out: &mut impl io::Write) -> io::Result<()> {
     out.write_all(b"]\n")
 }
 
-/// Merges JUnit reports. Each has the tags of its root on lines of their own, as Go writes them. Texts have no line ends.
+/// Merges JUnit reports. Relies on Go's layout: the root tags are on lines of their own, and text has no raw newlines.
 fn merge_junit(files: &[PathBuf], out: &mut impl io::Write) -> io::Result<()> {
     let mut sums =
         [("tests", 0.0), ("disabled", 0.0), ("errors", 0.0), ("failures", 0.0), ("time", 0.0)];

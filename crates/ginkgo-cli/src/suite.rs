@@ -1,4 +1,4 @@
-//! A suite that is built, and what its arguments say about its console and its reports.
+//! A compiled suite: builds its process commands, and reads console and report settings from its arguments.
 
 use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
@@ -20,7 +20,7 @@ pub(crate) const DRY_RUN_FLAGS: &[&str] = &["ginkgo.dry-run", "ginkgo.dryRun"];
 /// The flags for report formats that only Ginkgo itself writes.
 pub(crate) const GINKGO_ONLY_REPORT_FLAGS: [&str; 2] =
     ["ginkgo.gojson-report", "ginkgo.teamcity-report"];
-/// What Go prints if it has no test function to run. A `TestMain` may print anything before and after it.
+/// Go's warning when there is no test function to run. A `TestMain` may print anything before and after it.
 pub(crate) const NO_TESTS_WARNING: &str = "warning: no tests to run";
 
 /// The order in which Ginkgo gives its flags to a suite, without the prefix `ginkgo.`.
@@ -34,27 +34,27 @@ const FLAG_ORDER: &str = "test.timeout seed randomize-all fail-on-pending fail-f
 pub(crate) struct SuiteInvocation<'a> {
     pub(crate) package: &'a Package,
     pub(crate) binary: &'a Path,
-    /// The arguments that Ginkgo would give it, without those for parallel processes and for coverage.
+    /// The arguments that Ginkgo would pass, except those for parallel processes and for coverage.
     pub(crate) args: Vec<String>,
     /// How many of the last arguments the user has given after `--`.
     pub(crate) user_arg_count: usize,
     pub(crate) processes: u32,
-    /// Where its coverage profile goes, if one is wanted.
+    /// The path of the coverage profile, if one is requested.
     pub(crate) coverage_profile: Option<PathBuf>,
 }
 
-/// How a suite has ended.
+/// The result of running a suite.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SuiteExit {
     pub(crate) has_passed: bool,
-    /// Whether its source focuses specs.
+    /// Whether the suite has programmatic focus, such as `FIt`.
     pub(crate) is_focused: bool,
     /// Whether Go found no test function to run.
     pub(crate) has_no_tests: bool,
 }
 
 impl SuiteExit {
-    /// What the exit status of one process says.
+    /// Interprets the exit status of one process.
     pub(crate) fn from_process(status: ExitStatus, has_no_tests: bool) -> Self {
         let is_focused = status.code() == Some(FOCUS_EXIT_STATUS.into());
         Self { has_passed: status.success() || is_focused, is_focused, has_no_tests }
@@ -62,7 +62,7 @@ impl SuiteExit {
 }
 
 impl SuiteInvocation<'_> {
-    /// The command for the process with this number, and with these flags of its own.
+    /// The command for process `number`, with additional process-specific `flags`.
     pub(crate) fn command(&self, number: u32, mut flags: Vec<String>) -> Command {
         let (common, user_args) = self.args.split_at(self.args.len() - self.user_arg_count);
         flags.extend_from_slice(common);
@@ -81,7 +81,7 @@ impl SuiteInvocation<'_> {
         command
     }
 
-    /// The argument that makes a process write a coverage profile, with this ending of its name.
+    /// The argument that makes a process write a coverage profile, with `suffix` appended to the file name.
     pub(crate) fn profile_argument(&self, suffix: &str) -> Option<String> {
         self.coverage_profile
             .as_ref()
@@ -93,7 +93,7 @@ impl SuiteInvocation<'_> {
         take_switch(&mut self.args.clone(), names) == Some(true)
     }
 
-    /// The report files that its arguments ask for.
+    /// The report files that the suite's arguments request.
     pub(crate) fn report_paths(&self) -> Vec<(ReportFormat, PathBuf)> {
         take_report_flags(&mut self.args.clone(), &self.package.directory)
     }

@@ -1,4 +1,4 @@
-//! Reads the runs of Multibeam in an archive, exactly as if it had been unpacked.
+//! Reads Multibeam runs from an archive, exactly as if it had been unpacked.
 
 use std::fs::{self, DirBuilder};
 use std::io;
@@ -9,7 +9,7 @@ use multibeam_model::Timestamp;
 use multibeam_reader::unpack::{MAX_NESTED_ARCHIVES, Unpacker, may_have_runs};
 use multibeam_reader::{ReadError, Run, RunLocation, RunLocationKind, recorded};
 
-/// All runs in a place, if that is an archive with a run of Multibeam.
+/// All runs at `location`; `None` unless it is an archive that contains a Multibeam run.
 pub(crate) fn read_archived_runs(
     location: &RunLocation,
     now: Timestamp,
@@ -58,7 +58,7 @@ fn unpack_and_read(
     Ok(has_multibeam_run.then_some(runs))
 }
 
-/// A private temporary directory. `tempfile` needs random numbers, which this crate must not have.
+/// A private temporary directory. `tempfile` is avoided because this crate must not depend on randomness.
 struct ScratchDir(PathBuf);
 
 impl ScratchDir {

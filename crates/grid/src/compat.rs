@@ -1,4 +1,5 @@
-//! The functions of earlier releases. They take a digest, and so say nothing about what did not run.
+//! Test history renderers that are kept for API compatibility with earlier releases. They take a [`Digest`] (the
+//! summary of the newest runs) instead of a [`GateReport`], so they omit specs that did not run.
 
 mod methods;
 
@@ -7,25 +8,26 @@ use crate::gate_report::GateReport;
 use crate::grid::Grid;
 use crate::show::html::Link;
 
-/// The whole page, which needs no other files.
+/// Renders the grid as a self-contained HTML page.
 #[must_use]
 pub fn page(grid: &Grid<'_>, digest: &Digest, link: Link<'_>) -> String {
     GateReport::from(digest).render_html(grid, link)
 }
 
-/// All news. Text from results is in code spans and blocks, where Markdown has no effect.
+/// Renders the digest as Markdown. Text from results is in code spans and blocks, where Markdown has no effect.
 #[must_use]
 pub fn markdown(digest: &Digest) -> String {
     GateReport::from(digest).render_markdown()
 }
 
-/// An error for each test that has started failing consistently, a warning for each that may have, and the verdict.
+/// GitHub Actions annotations: an error for each test that has started failing consistently, a warning for each that
+/// may have, and the verdict.
 #[must_use]
 pub fn github(digest: &Digest) -> String {
     GateReport::from(digest).github_annotations()
 }
 
-/// A suite for each target, with a case for each of its tests. It is green only if the gate is.
+/// JUnit XML with a suite per target and a case per test. It passes only if the gate does.
 #[must_use]
 pub fn junit(grid: &Grid<'_>, digest: &Digest) -> String {
     GateReport::from(digest).render_junit(grid)

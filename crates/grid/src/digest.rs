@@ -1,4 +1,5 @@
-//! What is new: the page for the morning, and the answer of a gate.
+//! Summarizes a grid (the table of tests × runs for each target): the regressions, flakes, and fixes in the newest
+//! runs, and whether the CI gate passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,30 +15,30 @@ use crate::grid::Grid;
 use crate::results::CellOutcome;
 use crate::series::{Row, Series, State, Status};
 
-/// The version of a digest's JSON. It goes up when an older reader would be misled.
+/// The version of a digest's JSON format. It is incremented when an older reader would misread the output.
 const FORMAT: u32 = 1;
 
-/// What the newest runs say, compared with those before them.
+/// A summary of the newest runs, compared with earlier runs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Digest {
     /// The version of this format.
     pub format: u32,
-    /// Whether there are new steady failures.
+    /// Whether there are new consistent failures.
     pub verdict: Verdict,
-    /// What broke together, and why. Steady failures come first.
+    /// Groups of tests that started failing together. Consistent failures come first.
     pub causes: Vec<Cause>,
-    /// The news of each target.
+    /// The summary of each target.
     pub targets: Vec<TargetDigest>,
 }
 
-/// The answer of a gate.
+/// The verdict of the gate, which decides whether a nightly job passes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Verdict {
     /// No test has started failing consistently.
     Passed,
-    /// At least one has.
+    /// At least one test has started failing consistently.
     Failed,
     /// The newest runs are inconclusive: they are broken, incomplete, or too old, or there are none.
     Unknown,
@@ -49,7 +50,7 @@ pub enum Verdict {
 pub struct Cause {
     /// What the failing targets have in common; `None` if there is only one target.
     pub explanation: Option<String>,
-    /// The numbers behind it.
+    /// The counts that support the explanation.
     pub support: Option<String>,
     /// Whether the tests fail consistently by now.
     pub steady: bool,
@@ -61,85 +62,85 @@ pub struct Cause {
     pub message: String,
 }
 
-/// The news of a target.
+/// The summary of one target's newest runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TargetDigest {
-    /// Its name.
+    /// The target's name.
     pub name: String,
-    /// Its status.
+    /// The target's overall status.
     pub status: Status,
-    /// Whether it had no run for a long time. Then its tests do not count for the verdict.
+    /// Whether the target has had no run for a long time. If so, its tests do not affect the verdict.
     pub stale: bool,
-    /// Its newest run that has ended.
+    /// The newest finished run.
     pub run: Option<String>,
-    /// Why that run is inconclusive, if it is, or why its failures cannot be judged.
+    /// Why the newest run is inconclusive, or why its failures cannot be classified; otherwise `None`.
     pub unclear: Option<String>,
     /// The newest run in which nothing failed, except for known failures.
     pub last_good: Option<String>,
-    /// The run that it is compared with: the last good one, else the last one before the new failures.
+    /// The baseline run: the last good one, or else the last one before the new failures.
     pub compared_with: Option<String>,
-    /// What has changed since then, apart from the tests.
+    /// Changes since the baseline run, other than in test results.
     pub changes: Vec<Change>,
-    /// Tests that do not just pass, the most urgent first.
+    /// Tests that are failing, flaky, or recently fixed, the most urgent first.
     pub tests: Vec<TestDigest>,
 }
 
-/// Something that changed between two runs.
+/// A property that differs between two runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Change {
-    /// What it is, such as `suite`.
+    /// The name of the property, such as `suite`.
     pub what: String,
-    /// Its value before; `None` if there was none. Of a list, these are only the items that are gone.
+    /// The old value; `None` if there was none. For a list, only the removed items.
     pub before: Option<String>,
-    /// Its value now, or the new items.
+    /// The new value. For a list, only the added items.
     pub now: Option<String>,
 }
 
-/// A test that does not just pass.
+/// A test that is failing, flaky, or recently fixed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct TestDigest {
-    /// Its name.
+    /// The test's name.
     pub test: String,
-    /// What it is.
+    /// The test's classification.
     pub kind: Kind,
-    /// The run in which it began to fail, or to pass again; `None` for flaky tests.
+    /// The run in which the test started failing, or passing again; `None` for flaky tests.
     pub since: Option<String>,
-    /// How often it failed: since then, or among the results of a flaky test.
+    /// The number of failures from the run in `since` onward. For a flaky test, among its `results`.
     pub failures: usize,
     /// How many results a flaky test has.
     pub results: usize,
-    /// Its newest failure message.
+    /// The newest failure message.
     pub message: String,
-    /// Why the failure is known, if a note says so.
+    /// For a known failure, the reason in the known-failures file.
     pub reason: Option<String>,
 }
 
-/// What became of a test. The most urgent comes first.
+/// The classification of a test in a digest, the most urgent first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// It has begun to fail, and fails consistently.
+    /// A regression: newly and consistently failing.
     Failing,
-    /// It has begun to fail, and may be flaky.
+    /// Newly failing, but possibly flaky.
     New,
-    /// It is flaky.
+    /// Failing intermittently.
     Flaky,
-    /// It has failed consistently since the first run that there is.
+    /// Failing consistently since the oldest available run.
     Old,
-    /// A note says that its failures are known.
+    /// Listed in the known-failures file.
     Known,
-    /// It passes after a steady failure.
+    /// Fixed: passing after a consistent failure.
     Mended,
 }
 
 impl Digest {
-    /// The news of a grid.
+    /// Summarizes a grid.
     #[must_use]
     pub fn of(grid: &Grid<'_>) -> Self {
         let targets: Vec<TargetDigest> = grid.series.iter().map(target_digest).collect();
-        // A target that is no longer run stays as it was, and must not fail a gate for ever.
+        // A target that is no longer run never changes, and must not fail the gate forever.
         let fresh: Vec<&TargetDigest> = targets.iter().filter(|target| !target.stale).collect();
         let has_regression =
             |target: &&TargetDigest| target.tests.iter().any(|test| test.kind == Kind::Failing);
@@ -153,13 +154,13 @@ impl Digest {
         Self { format: FORMAT, verdict, causes: group_new_failures(grid), targets }
     }
 
-    /// The targets that the verdict rests on. Stale ones only if there are no others.
+    /// The targets that determine the verdict. Stale targets are included only if there are no others.
     pub fn deciding(&self) -> impl Iterator<Item = &TargetDigest> {
         let all_are_stale = self.targets.iter().all(|target| target.stale);
         self.targets.iter().filter(move |target| all_are_stale || !target.stale)
     }
 
-    /// The tests of one kind, each with its target. Those of stale targets are not news.
+    /// The tests of one kind, each with its target. Excludes stale targets.
     pub fn tests(&self, kind: Kind) -> impl Iterator<Item = (&TargetDigest, &TestDigest)> {
         let pair_with = move |target| move |test| (target, test);
         let pairs = self
@@ -171,6 +172,7 @@ impl Digest {
     }
 }
 
+/// Summarizes a series: one target's table of tests × runs.
 fn target_digest(series: &Series<'_>) -> TargetDigest {
     let run_id = |index: usize| series.runs[index].column.run.clone();
     let newest = series.newest();
@@ -209,8 +211,8 @@ fn target_digest(series: &Series<'_>) -> TargetDigest {
     }
 }
 
-/// A recent run that cannot be read, if a test has only failed since then. With its results, the test might have
-/// started failing consistently.
+/// Finds a recent unreadable run after which some test has only failed. That run's results might have made the failure
+/// consistent.
 fn unreadable_among_failures(series: &Series<'_>) -> Option<usize> {
     let unreadable = Reason::Unreadable.to_string();
     let is_unreadable =
@@ -237,7 +239,7 @@ pub(crate) fn changes_between_runs(series: &Series<'_>, old: usize, now: usize) 
     let change = |key: &String| {
         let (old, now, is_cluster_fact) =
             (old.get(key), now.get(key), key.starts_with(CLUSTER_FACT_PREFIX));
-        // What one of the runs could not read of its cluster has not changed for that.
+        // A cluster property that one of the runs could not read does not count as changed.
         if is_cluster_fact && (old.is_none() || now.is_none()) {
             return None;
         }
@@ -249,7 +251,7 @@ pub(crate) fn changes_between_runs(series: &Series<'_>, old: usize, now: usize) 
     keys.into_iter().filter_map(change).collect()
 }
 
-/// The lines of a value that the other one lacks, if there are any.
+/// The lines of `value` that `other` lacks, if there are any.
 fn lines_only_in(
     value: Option<&String>,
     other: Option<&String>,
@@ -298,7 +300,7 @@ fn test_digest(series: &Series<'_>, row: &Row<'_>) -> Option<TestDigest> {
     })
 }
 
-/// Groups the failures of the newest runs by what explains them. Only groups with something new are returned.
+/// Groups the failures of the newest runs by their explanation. Only groups with new failures are returned.
 fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
     let newest = grid.series.iter().filter(|series| !series.is_stale);
     let newest = newest.filter_map(|series| Some((series, series.newest()?)));
@@ -321,7 +323,7 @@ fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
         newest.iter().map(|(series, index)| comparison_target(series, *index, &failing)).collect();
     let run = Run { id: "newest".to_owned(), started: 0, targets };
     let Ok(comparison) = compare(&[run], &[], None) else { return Vec::new() };
-    // Tests with the same message may have failed for very different times.
+    // Tests with the same message may have been failing for very different lengths of time.
     let groups =
         comparison.groups.iter().flat_map(|group| [(group, Kind::Failing), (group, Kind::New)]);
     let causes = groups.filter_map(|(group, group_kind)| {
@@ -350,7 +352,7 @@ fn group_new_failures(grid: &Grid<'_>) -> Vec<Cause> {
     causes
 }
 
-/// The results of some tests in a run, as the comparison reads them.
+/// Converts the results of `tests` in one run into the input of a comparison.
 fn comparison_target(series: &Series<'_>, index: usize, tests: &BTreeSet<&str>) -> Target {
     let rows = series.tests.iter().filter(|row| tests.contains(row.name));
     let results = rows.filter_map(|row| {

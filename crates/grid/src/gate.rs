@@ -1,4 +1,5 @@
-//! The verdict of a gate, and its reasons. Every output format shows these.
+//! Decides from the test history whether the CI gate (`multibeam grid --gate`) passes, and lists the reasons if it does
+//! not.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -21,28 +22,29 @@ const FIX_JOB_HINT: &str = "fix the job and run it again, or remove the target f
 /// A reason why a gate does not pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct GateBlocker {
-    /// The verdict that it leads to.
+    /// The verdict that this reason causes.
     pub verdict: Verdict,
-    /// The target, or the label of several.
+    /// The target's name, or the label that several targets share.
     pub target: String,
     /// What is wrong.
     pub message: String,
     /// What the user can do.
     pub hint: &'static str,
-    /// The tests that it is about.
+    /// The affected tests.
     pub tests: Vec<String>,
 }
 
-/// Why the records of a target prove no pass.
+/// A target (a configuration under test) whose recorded runs do not prove that it passes.
 #[derive(Clone, Debug)]
 pub(crate) struct InconclusiveTarget {
     blocker: GateBlocker,
-    /// Whether only a strict gate minds.
+    /// Whether this blocks only a strict gate.
     is_strict_only: bool,
 }
 
 impl InconclusiveTarget {
-    /// The targets that have never run, although the newest run is a part of their run file.
+    /// If the newest run covers only some of the targets in its run file (the YAML that describes a run), returns the
+    /// file's targets that have never run.
     pub(crate) fn find_never_run(histories: &Histories<'_>) -> Vec<Self> {
         let records = histories
             .values()
@@ -109,7 +111,7 @@ impl fmt::Display for GateBlocker {
 }
 
 impl GateReport {
-    /// Finds the objections, and the verdict that follows from them.
+    /// Collects the blockers, and derives the verdict from them.
     pub(crate) fn decide_verdict(mut self) -> Self {
         let mut failing: BTreeMap<&str, Vec<String>> = BTreeMap::new();
         for (target, test) in self.digest.tests(Kind::Failing).chain(self.old_failures()) {

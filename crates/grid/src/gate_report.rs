@@ -1,4 +1,5 @@
-//! All that a grid has to say: its digest, what did not run, and the answer of a strict gate.
+//! The complete report on a grid (the history of tests × runs): a summary of the newest runs, the specs that did not
+//! run, and whether the CI gate passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,24 +17,25 @@ use crate::notes::{Notes, TargetIdentity};
 use crate::renames::Renames;
 use crate::results::{ColumnResults, End, Outcome, Results};
 
-/// The news of a grid. Each format is a method.
+/// The findings of a grid, with a method for each output format.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct GateReport {
-    /// What has become of the tests that ran, and the verdict.
+    /// The classification of the tests that ran, and the verdict.
     pub digest: Digest,
-    /// What did not run. Stale targets are left out.
+    /// The specs that did not run. Excludes stale targets, which have had no run for a long time.
     pub gaps: CoverageGaps,
     /// Why the gate does not pass. Failures come first.
     pub blockers: Vec<GateBlocker>,
-    /// The targets that their run file no longer has.
+    /// The targets that were removed from their run file.
     pub(crate) retired_targets: BTreeSet<String>,
     pub(crate) inconclusive: Vec<InconclusiveTarget>,
     is_strict: bool,
 }
 
 impl GateReport {
-    /// The news of a grid that was made of these results, filters, and notes.
+    /// Builds the report for a grid. `results`, `query`, and `notes` (the known failures) must be the values that the
+    /// grid was built from.
     #[must_use]
     pub fn new(grid: &Grid<'_>, results: &Results, query: &GridQuery, notes: &Notes) -> Self {
         let mut histories = build_target_histories(results, query);
@@ -58,7 +60,8 @@ impl GateReport {
         for target in digest.targets.iter_mut().filter(|target| retired.contains(&target.name)) {
             target.unclear = Some("retired: the run file no longer has this target".to_owned());
         }
-        // A run without failures is a good one, so nothing else would say what has changed when specs were lost.
+        // If specs stopped running but nothing failed, the newest run counts as good, and so has no baseline. Compare
+        // it with the last run that had those specs.
         let without_baseline = grid
             .series
             .iter()
@@ -88,7 +91,8 @@ impl GateReport {
         .decide_verdict()
     }
 
-    /// Lets the verdict also fail for old failures, and for specs that have stopped running.
+    /// Makes the gate also fail for tests that have failed since the oldest available run, and for specs that have
+    /// stopped running.
     #[must_use]
     pub fn into_strict(mut self) -> Self {
         self.is_strict = true;
@@ -110,7 +114,8 @@ impl GateReport {
         self.gaps.stopped.iter().filter(|group| self.is_strict && group.is_coverage_loss())
     }
 
-    /// The old failures that fail the gate. One that no longer runs counts as stopped instead.
+    /// The tests that have failed since the oldest available run; empty unless the gate is strict. A test that no
+    /// longer runs counts as stopped instead.
     pub(crate) fn old_failures(&self) -> Vec<(&TargetDigest, &TestDigest)> {
         let mut stopped = BTreeMap::new();
         let old = self.digest.tests(Kind::Old).filter(|(target, test)| {
@@ -129,7 +134,7 @@ impl GateReport {
         self.is_strict
     }
 
-    /// How many specs have stopped running in a target, of those that its suite still has and no note accepts.
+    /// How many specs that have stopped running in a target would fail a strict gate.
     #[must_use]
     pub fn lost_spec_count(&self, target: &str) -> usize {
         self.gaps
@@ -154,7 +159,7 @@ impl From<&Digest> for GateReport {
     }
 }
 
-/// The gaps are those of targets, also in a grid by label: a spec is lost even if another target still runs it.
+/// Gaps are per target, even in a grid grouped by label: a spec is lost even if another target still runs it.
 fn find_coverage_gaps(
     grid: &Grid<'_>,
     results: &Results,

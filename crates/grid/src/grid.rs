@@ -1,4 +1,5 @@
-//! The series of all targets, and which names belong to the same test.
+//! Builds the grid: a table of tests × runs (a *series*) for each target, with each test matched across name changes. A
+//! *column* holds the results of one target in one run.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,10 +12,10 @@ use crate::notes::Notes;
 use crate::results::{Column, ColumnResults, Results, TextId};
 use crate::series::{GridContext, Series};
 
-/// What a grid shows. The default is everything, by target.
+/// Filters and grouping for a grid. The default shows everything, grouped by target.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GridQuery {
-    /// Only these targets, if there are any.
+    /// Only these targets; all targets if empty.
     pub targets: Vec<String>,
     /// Only targets with all of these labels.
     pub labels: BTreeMap<String, String>,
@@ -27,11 +28,11 @@ pub struct GridQuery {
 /// Tests × runs for each target.
 #[derive(Clone, Debug)]
 pub struct Grid<'a> {
-    /// The series, by name.
+    /// One table per target or label value, sorted by name.
     pub series: Vec<Series<'a>>,
-    /// By what the tests were judged.
+    /// The rules by which the tests were classified.
     pub rules: Rules,
-    /// The time of the judgement, in nanoseconds since 1970.
+    /// When the grid was computed, in nanoseconds since 1970.
     pub now: i64,
     /// Whether each series is a target, and not a label.
     pub is_by_target: bool,
@@ -40,7 +41,7 @@ pub struct Grid<'a> {
 // === impl Grid ===
 
 impl<'a> Grid<'a> {
-    /// Makes the grid of these results.
+    /// Builds the grid from these results.
     #[must_use]
     pub fn new(
         results: &'a Results,
@@ -89,7 +90,7 @@ impl GridQuery {
             && self.labels.iter().all(has_label)
     }
 
-    /// The name of the series that a run of a target belongs to. Without the label there is none.
+    /// The name of the series that a column belongs to; `None` if it lacks the label to group by.
     pub(crate) fn series_of(&self, column: &Column) -> Option<String> {
         match &self.by {
             Some(key) => Some(format!("{key}={}", column.labels.get(key)?)),
@@ -118,7 +119,7 @@ fn group_by_run<'a>(
     runs
 }
 
-/// For each text, the newest name of the test that it names. Other texts stand for themselves.
+/// Maps each interned string that names a test to the test's newest name. Other strings map to themselves.
 fn newest_names(results: &Results, columns: &[&ColumnResults]) -> Vec<TextId> {
     let mut names: Vec<TextId> = (0..results.text_count()).map(TextId::from_index).collect();
     // Most runs have the same tests as the one before, and need no comparison.

@@ -1,4 +1,8 @@
-//! Decides from the records of Multibeam's runs which results count, and which targets still exist.
+//! Builds each target's run history from recorded metadata: drops duplicate and superseded results, and detects retired
+//! targets.
+//!
+//! A *column* holds the results of one target in one run. A *job* is one invocation of Multibeam, and `multibeam merge`
+//! combines the results of several jobs into one run.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,25 +15,25 @@ use crate::notes::Notes;
 use crate::renames::{self, Renames};
 use crate::results::{ColumnResults, End, Results};
 
-/// The wanted targets, by name.
+/// The histories of the selected targets, by target name.
 pub(crate) type Histories<'a> = BTreeMap<&'a str, TargetRunHistory<'a>>;
 
 /// The runs of a target.
 pub(crate) struct TargetRunHistory<'a> {
-    /// The newest comes first.
+    /// Sorted newest first.
     pub(crate) runs: Vec<&'a ColumnResults>,
     pub(crate) run_file_listing: RunFileListing,
     pub(crate) renames: Renames,
 }
 
-/// What the newest version of its run file says about a target.
+/// Whether the newest version of a target's run file still lists the target.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RunFileListing {
-    /// Nothing is newer than the target's own last run.
+    /// No run is newer than the target's own last run.
     Unknown,
-    /// A later run of other targets still lists it.
+    /// A later run of other targets still lists the target.
     Listed,
-    /// It was removed.
+    /// The target was removed from the run file.
     Retired,
 }
 
@@ -62,7 +66,7 @@ pub(crate) fn build_target_histories<'a>(results: &'a Results, query: &GridQuery
     histories.collect()
 }
 
-/// When each job was first recorded. Repeating the merge of an old night does not make that night newer.
+/// When each job was first recorded, so that merging an old run again does not make it newer.
 struct JobTimes<'a>(BTreeMap<&'a String, Timestamp>);
 
 impl<'a> JobTimes<'a> {
@@ -78,7 +82,7 @@ impl<'a> JobTimes<'a> {
         )
     }
 
-    /// What runs are ordered by, the oldest first.
+    /// The key that sorts runs oldest first.
     fn sort_key(&self, run: &TargetRunMetadata) -> (Timestamp, Timestamp) {
         (
             run.all_jobs
@@ -91,13 +95,13 @@ impl<'a> JobTimes<'a> {
     }
 }
 
-/// All columns, the newest first. A copy does not count, and a merge replaces all that has one of its jobs.
+/// All columns, newest first. Copies are dropped, and a merge replaces every column that shares a job with it.
 fn deduplicated_columns<'a>(
     results: &'a Results,
     job_times: &JobTimes<'_>,
 ) -> Vec<&'a ColumnResults> {
     let mut all_runs = Vec::from_iter(&results.columns);
-    // A copy may be from before the run was resumed.
+    // Among copies of a run, prefer the complete one: another copy may predate a resume.
     all_runs.sort_by_key(|run| {
         Reverse(run.recorded.as_ref().map(|recorded| (job_times.sort_key(recorded), run.is_whole)))
     });
@@ -163,7 +167,8 @@ impl Results {
         let mut notes = Notes::default();
         for (target, recorded) in BTreeMap::from_iter(newest) {
             let text = recorded.and_then(|recorded| recorded.notes.as_deref());
-            // The run has checked them. Damaged ones accept nothing.
+            // The run already validated its known-failures file. If the recorded copy is corrupt, no failure counts as
+            // known.
             notes.add_for_target(
                 target,
                 Notes::read(text.unwrap_or_default(), i64::MAX).unwrap_or_default(),

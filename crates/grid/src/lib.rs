@@ -1,11 +1,11 @@
-//! The history of tests: which of them fail consistently, which are flaky, and what is new in the last runs.
+//! Test history across runs: which tests fail consistently, which are flaky, and what changed in the latest runs.
 //!
-//! [`load`] puts the runs that the reader finds into [`Results`]. [`Grid::new`] makes a table of tests × runs of it for
-//! each target, and judges every test by the [`Rules`]. [`Digest::of`] says what has changed. [`show`] writes
-//! both for people and programs. [`stored`] keeps results that have been read once.
+//! [`load`] collects the runs that the reader crate finds into [`Results`]. [`Grid::new`] builds a table of tests ×
+//! runs for each target, and classifies every test by the [`Rules`]. [`Digest::of`] summarizes what has changed.
+//! [`show`] renders grids and digests. [`stored`] saves parsed results for reuse.
 //!
-//! Only [`load`] looks at files, and nothing reads a clock: the current time is an argument. The same results give the same
-//! grid, in whatever order they come.
+//! Only [`load`] accesses files, and nothing reads a clock: the current time is an argument. The same results give the
+//! same grid, in whatever order they come.
 
 mod archived;
 mod compat;

@@ -1,4 +1,5 @@
-//! From the runs that the reader finds to the columns of a grid.
+//! Loads runs from disk into the test history, with one column per target and run. Cached results are reused for
+//! unchanged files.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,24 +14,24 @@ use crate::archived;
 use crate::results::{CellOutcome, Column, ColumnResults, End, Import, Results};
 use crate::stored::{FileMark, ResultsCache};
 
-/// Folders whose times are closer than this, in nanoseconds, were copied together. Their order says nothing.
+/// Directories whose timestamps are closer than this were copied together, so their order is meaningless.
 const COPY_WINDOW_NANOS: u64 = 60_000_000_000;
 
-/// The results in some paths.
+/// The output of [`load`].
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct LoadedResults {
     /// The results.
     pub results: Results,
-    /// What was left out, or is not understood.
+    /// Warnings about input that was ignored or not understood.
     pub warnings: Vec<Warning>,
 }
 
-/// Reads all runs in these directories or files at the time `now`. Those whose files have not changed come from `cache`.
-/// If there are others, `save_cache` gets what should be `cache` the next time.
+/// Reads all runs in these directories or files at the time `now`. Runs whose files are unchanged come from `cache`. If
+/// other cacheable runs were read, `save_cache` receives the updated cache.
 ///
 /// # Errors
-/// When a path has no results, or the only ones cannot be read. Among others, they are a broken run.
+/// When a path has no results, or the only run cannot be read. An unreadable run among several becomes a broken run.
 pub fn load(
     paths: &[PathBuf],
     cache: &ResultsCache,
@@ -47,12 +48,12 @@ pub fn load(
     locations.dedup_by(|a, b| a.files == b.files && a.path == b.path);
     let (mut import, mut updated, mut is_cache_current) =
         (Import::new(&cache.results), ResultsCache::default(), true);
-    // For each column without a time, the time of its folder.
+    // For each column without a start time, the timestamp of its directory.
     let mut undated = BTreeMap::new();
     for location in &locations {
         let key = format!("{}\0{}\0{}", location.path.display(), location.run, location.target);
         let first_column = updated.results.len();
-        // Without the marks of all files, nobody could tell whether they have changed.
+        // Changes can be detected only if every file has a fingerprint.
         let mut fingerprints: Option<Vec<FileMark>> =
             location.files.iter().map(|file| fingerprint(file)).collect();
         let has_time =
@@ -65,7 +66,7 @@ pub fn load(
                     let runs = read_runs(location, locations.len() == 1, now)?;
                     let (has_time, warning_count) =
                         (runs.iter().all(|run| run.started.is_some()), warnings.len());
-                    // Its process may die or be resumed while these files stay as they are.
+                    // An unfinished run may die or be resumed without these files changing.
                     let targets = || runs.iter().flat_map(|run| &run.targets);
                     let may_change = targets().any(|target| target.recorded.is_some())
                         && targets().all(|target| {
@@ -75,7 +76,7 @@ pub fn load(
                         warnings
                             .extend(updated.results.add_run(run, &location.path.to_string_lossy()));
                     }
-                    // It is read again, so that its warnings come each time.
+                    // A run with warnings is not cached, so that they are reported every time.
                     fingerprints =
                         fingerprints.filter(|_| warnings.len() == warning_count && !may_change);
                     is_cache_current &= fingerprints.is_none();
@@ -136,7 +137,7 @@ fn fingerprint(file: &Path) -> Option<FileMark> {
     })
 }
 
-/// Gives a time to the columns that have none, and says for which targets that is a guess.
+/// Assigns start times to undated columns, and warns about targets whose run order is a guess.
 fn assign_start_times(
     columns: &mut [ColumnResults],
     undated: &BTreeMap<usize, Option<Timestamp>>,
@@ -174,8 +175,8 @@ fn assign_start_times(
 }
 
 impl Results {
-    /// Adds a column for each target of a run that lies in `location`, and gives the run's errors and warnings. A run that
-    /// repeats failures has none: it has only some of the tests, and would count their failures twice.
+    /// Adds a column for each target of the run at `location`, and returns the run's errors and warnings. A rerun of
+    /// failures adds none: it has only some of the tests, and would count their failures twice.
     pub fn add_run(&mut self, run: Run, location: &str) -> Vec<Warning> {
         if run.is_rerun {
             return Vec::new();

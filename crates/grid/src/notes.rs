@@ -1,4 +1,4 @@
-//! What people know about tests: failures that are known, and tests that have been fixed.
+//! Parses the notes file, in which users list known failures and fixed tests.
 //!
 //! ```text
 //! # kubernetes/kubernetes#1234: waits for a new kernel
@@ -22,22 +22,22 @@ const NANOS_PER_DAY: i64 = 86_400_000_000_000;
 /// Why notes cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotesError {
-    /// A line begins with another word.
+    /// A line starts with an unknown keyword.
     #[error(
         "line {line}: expected `known TEST` or `fixed DATE TEST`, got {found:?} (hint: comments start with #)"
     )]
     Word {
-        /// The line, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// Its first word.
+        /// The first word of the line.
         found: String,
     },
     /// A date cannot be read.
     #[error("line {line}: expected a date such as 2026-12-31, got {found:?}")]
     Date {
-        /// The line, from 1.
+        /// The 1-based line number.
         line: usize,
-        /// What is in its place.
+        /// The text where a date was expected.
         found: String,
     },
     /// A date is after tomorrow. It would hide all failures until then.
@@ -45,39 +45,39 @@ pub enum NotesError {
         "line {line}: expected a date that is not after tomorrow, got {found} (hint: until a test is fixed, list it as `known`)"
     )]
     Future {
-        /// The line, from 1.
+        /// The 1-based line number.
         line: usize,
         /// The date.
         found: String,
     },
-    /// A line has no name of a test. It would be about all of them.
+    /// A line names no test, and would therefore match all tests.
     #[error("line {line}: expected the name of a test, or a part of it")]
     Test {
-        /// The line, from 1.
+        /// The 1-based line number.
         line: usize,
     },
 }
 
-/// What people know about tests.
+/// The known failures and fixed tests in a notes file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Notes {
     known: Vec<Note>,
-    /// Notes of fixes, with the time since which results count, in nanoseconds since 1970.
+    /// The `fixed` notes, each with the time from which results count, in nanoseconds since 1970.
     fixed: Vec<(i64, Note)>,
 }
 
-/// A note about tests.
+/// One entry of a notes file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// The comment above it; may be empty.
+    /// The comment above the entry; may be empty.
     pub reason: String,
-    /// Labels that a target must have; `target` is its name.
+    /// Labels that a target must have. The key `target` matches the target's name.
     labels: Vec<(String, String)>,
-    /// The only target that it holds for, if that has recorded it.
+    /// If the note was recorded by a target's run, it applies only to that target.
     recorded_by: Option<String>,
     /// A part of the tests' names.
     text: String,
-    /// Its line, from 1.
+    /// The 1-based line number.
     line: usize,
 }
 
@@ -108,7 +108,7 @@ impl Notes {
                     let (date, rest) = split_first_word(rest);
                     let since = midnight(date)
                         .ok_or_else(|| NotesError::Date { line, found: date.to_owned() })?;
-                    // Where the writer lives, it may be tomorrow already.
+                    // In the author's time zone, it may already be tomorrow.
                     if since > now.saturating_add(NANOS_PER_DAY) {
                         return Err(NotesError::Future { line, found: date.to_owned() });
                     }
@@ -120,14 +120,14 @@ impl Notes {
         Ok(notes)
     }
 
-    /// Adds notes that hold for only one target.
+    /// Adds notes that apply to only one target.
     pub(crate) fn add_for_target(&mut self, target: &str, other: Self) {
         let restrict = |note| Note { recorded_by: Some(target.to_owned()), ..note };
         self.known.extend(other.known.into_iter().map(restrict));
         self.fixed.extend(other.fixed.into_iter().map(|(since, note)| (since, restrict(note))));
     }
 
-    /// The lines of the notes that are about no test in these results.
+    /// The line numbers of the notes that match no test in these results.
     #[must_use]
     pub fn unused(&self, results: &Results) -> Vec<usize> {
         let mut unused =
@@ -146,7 +146,7 @@ impl Notes {
         BTreeSet::from_iter(unused.iter().map(|note| note.line)).into_iter().collect()
     }
 
-    /// Each note about known failures, with the positions of the tests that it names in a target.
+    /// Each known-failure note that applies to a target, with the indices of the tests that it matches.
     #[doc(hidden)]
     pub fn match_known_failures(
         &self,
@@ -159,7 +159,7 @@ impl Notes {
         applicable.map(|note| (note, note.matching_tests(tests, &identity))).collect()
     }
 
-    /// For each test: the first note that says that its failures are known, and since when its results count, in
+    /// For each test: the first known-failure note that matches it, and the time from which its results count, in
     /// nanoseconds since 1970.
     pub(crate) fn notes_per_test(
         &self,
@@ -181,7 +181,7 @@ impl Notes {
     }
 }
 
-/// A target, as notes name it.
+/// The name and labels by which notes select a target.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct TargetIdentity<'a> {
     pub(crate) target: &'a str,
@@ -208,7 +208,7 @@ impl Note {
         Ok(Self { reason, labels, recorded_by: None, text: rest.to_owned(), line })
     }
 
-    /// Its line, from 1, and the name in it.
+    /// The note's 1-based line number, and the test name in it.
     #[doc(hidden)]
     #[must_use]
     pub fn line_and_text(&self) -> (usize, &str) {
@@ -239,13 +239,13 @@ fn split_first_word(text: &str) -> (&str, &str) {
     (word, rest.trim_start())
 }
 
-/// Names of tests begin with a tag or a word without `=`, except for those of flags.
+/// Tells a label key from the start of a test name. A name's first word contains `=` only in a tag or a flag.
 fn is_label_key(text: &str) -> bool {
     text.starts_with(|c: char| c.is_ascii_alphanumeric())
         && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./".contains(c))
 }
 
-/// The beginning of a day in UTC.
+/// The start of a day in UTC, in nanoseconds since 1970.
 fn midnight(date: &str) -> Option<i64> {
     let date: Date = date.parse().ok()?;
     let time = date.to_zoned(TimeZone::UTC).ok()?.timestamp();
@@ -256,7 +256,7 @@ fn midnight(date: &str) -> Option<i64> {
 mod tests {
     use super::*;
 
-    /// The beginning of 2026-12-20.
+    /// The start of 2026-12-20.
     const NOW: i64 = 1_797_724_800_000_000_000;
 
     #[test]

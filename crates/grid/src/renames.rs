@@ -1,4 +1,4 @@
-//! Follows specs whose names change from run to run, such as with a build number.
+//! Tracks specs whose names change from run to run, for example because they contain a build number.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use multibeam_compare::gaps::unpack_names;
 
 use crate::results::{Cell, ColumnResults, Outcome, Results, TextId};
 
-/// The newest name of each spec that had another one.
+/// Maps the former names of specs to their newest names.
 #[derive(Default)]
 pub(crate) struct Renames(BTreeMap<TextId, TextId>);
 
@@ -16,8 +16,9 @@ impl Renames {
     }
 }
 
-/// Pairs the specs that leave a suite with those that enter it in the same run. Their names must differ only in words
-/// with digits, or they must be on the same line and not fail in different ways. The newest run comes first.
+/// Detects renames by pairing the specs that disappear in a run with the specs that appear in it. Two specs are paired
+/// if their names differ only in words with digits. They are also paired if they have the same source line, unless both
+/// failed with different messages. `runs` is sorted newest first.
 pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Renames {
     let runs = Vec::from_iter(
         runs.iter().filter(|run| run.recorded.is_some() && specs(run).next().is_some()),
@@ -36,7 +37,8 @@ pub(crate) fn detect_renames(runs: &[&ColumnResults], results: &Results) -> Rena
         let by_line = take_pairs(&mut removed_and_added, |cell| cell.location).into_iter().filter(|(old, new)| {
             !matches!((old.outcome, new.outcome), (Outcome::Failed(_, a), Outcome::Failed(_, b)) if a != b)
         });
-        // IPv6 may have replaced IPv4. If it skips itself, it must not count as having stopped.
+        // An IPv6 spec may have replaced an IPv4 one. If the new spec skips itself, it must not count as having stopped
+        // running.
         let by_name = by_name.into_iter().filter(|(old, new)| {
             old.location == new.location || !matches!(new.outcome, Outcome::Skipped(_))
         });
@@ -51,7 +53,7 @@ fn specs(run: &ColumnResults) -> impl Iterator<Item = &Cell> {
     run.cells.iter().filter(|cell| cell.location.is_some())
 }
 
-/// The specs of a run that the suite of another does not have.
+/// The specs of `run` that are not in the suite of `other`.
 fn only_in<'a>(run: &'a ColumnResults, other: &ColumnResults, results: &Results) -> Vec<&'a Cell> {
     let selected = BTreeSet::from_iter(specs(other).map(|cell| cell.test));
     let mut unique = Vec::from_iter(specs(run).filter(|cell| !selected.contains(&cell.test)));
@@ -66,7 +68,7 @@ fn only_in<'a>(run: &'a ColumnResults, other: &ColumnResults, results: &Results)
     unique
 }
 
-/// Takes out the specs with a key that both sides have equally often, and pairs them in the order of their names.
+/// Removes the specs whose key occurs equally often on both sides, and pairs them in name order.
 fn take_pairs<'a, K: Ord>(
     sides: &mut [Vec<&'a Cell>; 2],
     key: impl Fn(&Cell) -> K,

@@ -1,4 +1,4 @@
-//! The results of many runs as plain data, which the readers of all formats fill in.
+//! Compact storage for the test results of many runs, independent of the format that they were read from.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,10 +12,10 @@ use multibeam_reader::roster::{Filters, NoResultCause, Roster};
 use multibeam_reader::trend::Rules;
 use serde::{Deserialize, Serialize};
 
-/// How many bytes of a failure message are kept. The results themselves have all of it.
+/// Longer failure messages are truncated. The result files have the full text.
 const MAX_MESSAGE_BYTES: usize = 400;
 
-/// A run of a target: everything except for its tests.
+/// A column of the grid: the metadata of one run of a target, without its test results.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Column {
     /// The id of the run, or the number of the build.
@@ -30,17 +30,17 @@ pub struct Column {
     pub seconds: Option<f64>,
     /// How it ended.
     pub end: End,
-    /// What can differ from run to run and break tests, such as the version of the suite. A list has an item
-    /// in each line.
+    /// Properties that can differ between runs and break tests, such as the suite's version. List values have one item
+    /// per line.
     pub facts: BTreeMap<String, String>,
-    /// The directory of the run's results; empty if they are in a ledger.
+    /// The directory of the run's results; empty if they come from a ledger (the event log of runs).
     pub place: String,
 }
 
 /// How a run ended, apart from its tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum End {
-    /// The results do not say it.
+    /// The results do not state how the run ended.
     #[default]
     Untold,
     /// It has not ended.
@@ -56,11 +56,11 @@ pub enum End {
 /// The result of a test in a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CellOutcome {
-    /// There is none: the test was not selected, or does not exist in this release.
+    /// No result: the test was not selected, or does not exist in this release.
     Nothing,
     /// It skipped itself or was not run.
     Skipped,
-    /// A cancel interrupted it.
+    /// It was interrupted by a cancellation.
     Interrupted,
     /// It passed.
     Passed,
@@ -70,7 +70,7 @@ pub enum CellOutcome {
     Failed,
 }
 
-/// A text in [`Results`].
+/// The id of a string interned in [`Results`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) struct TextId(u32);
 
@@ -78,49 +78,50 @@ pub(crate) struct TextId(u32);
 pub(crate) enum Outcome {
     Passed,
     Retried,
-    /// The message, and the same without what differs from run to run.
+    /// The original and the normalized failure message.
     Failed(TextId, TextId),
     Skipped(NoResultCause<TextId>),
     Interrupted,
 }
 
-/// A test in a run.
+/// The result of one test in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Cell {
     pub(crate) test: TextId,
     /// Whether it is a suite node, such as BeforeSuite, and not a test.
     pub(crate) is_node: bool,
-    /// Whether it is from a report that lists all tests, however they ended.
+    /// Whether the result is from a report that lists all tests, whatever their outcome.
     pub(crate) is_listed: bool,
     /// How long it ran; 0 if that is not known.
     pub(crate) seconds: f32,
     pub(crate) outcome: Outcome,
-    /// Its file name and line.
+    /// The test's source file and line.
     pub(crate) location: Option<TextId>,
-    /// The failed spec that has held it back.
+    /// The earlier spec of an Ordered container whose failure kept this one from running.
     pub(crate) blocker: Option<TextId>,
 }
 
-/// A column with its tests.
+/// A column with its test results.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct ColumnResults {
     pub(crate) column: Column,
     /// Sorted by name.
     pub(crate) cells: Vec<Cell>,
-    /// The specs that filters left out, [`pack_names`]. Most runs share this text with the one before.
+    /// The specs that filters excluded, packed by [`pack_names`]. Most runs share this string with the previous run.
     pub(crate) filtered: TextId,
-    /// The pending specs, [`pack_names`].
+    /// The pending specs, packed by [`pack_names`].
     pub(crate) pending: TextId,
     pub(crate) filters: Filters,
-    /// Whether it shows which tests were not selected, and which are gone.
+    /// Whether the run is complete enough to show which tests were filtered out or removed.
     pub(crate) is_whole: bool,
     pub(crate) recorded: Option<TargetRunMetadata>,
 }
 
-/// The results of many runs. Equal texts are stored once.
+/// The results of many runs. Strings are interned.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Results {
     texts: Vec<String>,
+    /// The reverse index of `texts`.
     #[serde(skip)]
     known: BTreeMap<String, TextId>,
     pub(crate) columns: Vec<ColumnResults>,
@@ -130,20 +131,20 @@ pub struct Results {
 #[derive(Debug)]
 pub struct Import<'a> {
     source: &'a Results,
-    /// The new place of each text.
+    /// For each string in `source`, its id in the destination once it has been copied.
     new_ids: Vec<Option<TextId>>,
 }
 
 // === impl Column ===
 
 impl Column {
-    /// Whether a target with this as its newest run has had none for a long time.
+    /// Whether a target is stale if this is its newest run.
     pub(crate) fn is_stale(&self, rules: &Rules, now: i64) -> bool {
         now.saturating_sub(self.started)
             > i64::from(rules.stale_hours).saturating_mul(3_600_000_000_000)
     }
 
-    /// What columns are sorted by, the oldest first.
+    /// The key that sorts columns oldest first.
     pub(crate) fn sort_key(&self) -> impl Ord + '_ {
         (multibeam_reader::order::key(self.started, &self.run), &self.target)
     }
@@ -220,7 +221,7 @@ impl Results {
         self.texts.len()
     }
 
-    /// A text. Stored results that are damaged may lack it.
+    /// Looks up an interned string. Returns an empty one if a corrupt cache lacks it.
     pub(crate) fn text(&self, text: TextId) -> &str {
         self.texts.get(text.index()).map_or("", String::as_str)
     }
@@ -272,7 +273,7 @@ impl Cell {
 // === impl CellOutcome ===
 
 impl CellOutcome {
-    /// The letter for the sign in JSON.
+    /// The letter that represents the outcome in JSON.
     #[must_use]
     pub fn letter(self) -> char {
         match self {

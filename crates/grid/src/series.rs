@@ -1,4 +1,5 @@
-//! All runs of a target side by side: its tests, its runs, and its status.
+//! A series: the table of tests × runs for one target (configuration under test), and the status derived from that
+//! table.
 
 mod classify;
 pub(crate) mod header;
@@ -28,17 +29,17 @@ pub struct Series<'a> {
     pub runs: Vec<ColumnHeader<'a>>,
     /// The tests, by name.
     pub tests: Vec<Row<'a>>,
-    /// What the newest runs say.
+    /// The status, based on the newest runs.
     pub status: Status,
-    /// Whether there was no run for a long time, whatever the status is, or its run file no longer has the target.
+    /// Whether the target has had no run for a long time, or was removed from its run file. Independent of `status`.
     pub is_stale: bool,
-    /// The newest run in which nothing failed, except for known failures.
+    /// The index of the newest run in which nothing failed, except for known failures.
     pub last_good: Option<usize>,
     /// How many of the newest runs decide the status.
     pub recent: usize,
 }
 
-/// The status of a target. The first that applies counts.
+/// The status of a target. The first variant that applies is used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Status {
@@ -59,17 +60,17 @@ pub enum Status {
 /// A test in a series.
 #[derive(Clone, Debug)]
 pub struct Row<'a> {
-    /// Its newest name.
+    /// The test's newest name.
     pub name: &'a str,
-    /// What its results say.
+    /// The test's classification.
     pub state: State,
-    /// How often it failed or needed further attempts, apart from steady failures.
+    /// How often the test failed or needed retries, excluding consistent failures.
     pub flakes: usize,
-    /// How many results it has, apart from steady failures.
+    /// How many results the test has, excluding consistent failures.
     pub results: usize,
-    /// The note that says that its failures are known.
+    /// The entry in the user's notes file that lists the test as a known failure.
     pub known: Option<&'a Note>,
-    /// Results from before this time do not count.
+    /// The time at which the test was fixed, according to the notes file. Earlier results are ignored.
     fixed_at: i64,
     /// Whether it is a suite node, and not a test.
     is_node: bool,
@@ -77,11 +78,11 @@ pub struct Row<'a> {
     cells: Vec<Option<&'a Cell>>,
 }
 
-/// What all series have in common.
+/// The inputs that all series of a grid share.
 pub(crate) struct GridContext<'a> {
     pub(crate) results: &'a Results,
     pub(crate) histories: Histories<'a>,
-    /// For each text, the newest name of the same test.
+    /// For each interned test name, the newest name of the same test.
     pub(crate) newest_names: Vec<TextId>,
     pub(crate) notes: &'a Notes,
     pub(crate) rules: Rules,
@@ -93,7 +94,7 @@ pub(crate) struct GridContext<'a> {
 // === impl Series ===
 
 impl<'a> Series<'a> {
-    /// Makes a series of runs, the newest of which comes first. Each has one target or several.
+    /// Builds a series from `runs`, newest first. Each run has one column per target in the series.
     pub(crate) fn new(
         name: String,
         runs: &[Vec<&'a ColumnResults>],
@@ -144,20 +145,20 @@ impl<'a> Series<'a> {
         Some(series)
     }
 
-    /// The newest run that has ended.
+    /// The index of the newest finished run.
     #[must_use]
     pub fn newest(&self) -> Option<usize> {
         self.runs.iter().position(|run| run.state != RunState::Running)
     }
 
-    /// How many of the newest runs are good.
+    /// How many of the recent runs are [good](RunState::Good).
     #[must_use]
     #[doc(hidden)]
     pub fn good_run_count(&self) -> usize {
         self.runs[..self.recent].iter().filter(|run| run.state == RunState::Good).count()
     }
 
-    /// How many of the newest runs have ended.
+    /// How many of the recent runs have finished.
     #[must_use]
     #[doc(hidden)]
     pub fn ended_run_count(&self) -> usize {
@@ -192,13 +193,13 @@ impl<'a> Series<'a> {
     }
 }
 
-/// The first run that is older than the recent ones. Runs that go on are not counted.
+/// The length of the prefix of `runs` that holds the `limit` newest finished runs.
 fn recent_run_count(runs: &[ColumnHeader<'_>], limit: usize) -> usize {
     let ended = runs.iter().enumerate().filter(|(_, run)| run.state != RunState::Running);
     ended.map(|(index, _)| index + 1).take(limit.max(1)).last().unwrap_or(runs.len())
 }
 
-/// The tests with their results in each run. Of several results in a run, the worst one counts.
+/// Builds a row for each test. If a test has several results in a run, the worst one is used.
 fn build_rows<'a>(runs: &[Vec<&'a ColumnResults>], context: &GridContext<'a>) -> Vec<Row<'a>> {
     let mut row_indices: Vec<Option<usize>> = vec![None; context.newest_names.len()];
     let mut rows: Vec<Row<'a>> = Vec::new();
@@ -241,7 +242,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// The result in a run.
+    /// The test's outcome in the run with this index.
     #[must_use]
     #[doc(hidden)]
     pub fn outcome_at(&self, run: usize) -> CellOutcome {
@@ -260,7 +261,7 @@ impl<'a> Row<'a> {
         self.failure(run).map(|(original, _)| self.texts.text(original))
     }
 
-    /// The failure message in a run, without what differs from run to run.
+    /// The normalized failure message in a run: without the parts that vary between runs.
     #[must_use]
     #[doc(hidden)]
     pub fn normalized_message(&self, run: usize) -> Option<&'a str> {
@@ -274,7 +275,7 @@ impl<'a> Row<'a> {
         (seconds > 0.0).then_some(seconds)
     }
 
-    /// Whether the test failed in a run that is shown.
+    /// Whether the test failed or needed retries in any run of the series.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.outcomes().any(|outcome| outcome > CellOutcome::Passed)

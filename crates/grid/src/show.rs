@@ -1,4 +1,4 @@
-//! Writes a grid and its news, for people and for programs.
+//! Renders the test history (a grid of tests × runs) and its summary in each output format.
 
 pub mod badge;
 pub mod github;

@@ -1,8 +1,9 @@
-//! Results that have been read once, so that the next grid of the same runs is there at once.
+//! A cache of parsed test results, so that the history of the same runs loads quickly next time. Results come from
+//! files or from a ledger (the event log of runs), and are stored as one *column* per target and run.
 //!
-//! They are used again only if nothing about their files has changed: not their names, and not their inode,
-//! size, or times. A file that changed right before it was read is always read again, because a second change
-//! could have the same time. What is damaged, or comes from another version of the program, is ignored.
+//! An entry is reused only if its files have the same names, inodes, sizes, and timestamps. A file that changed just
+//! before it was read is always read again, because a second change could have the same timestamp. A cache that is
+//! corrupt, or from another version of Multibeam, is ignored.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -13,65 +14,64 @@ use sha2::{Digest as _, Sha256};
 pub use crate::compat::stored_names::*;
 use crate::results::Results;
 
-/// How old the last change of a file has to be, in nanoseconds. File systems count time in steps, of two
-/// seconds at most.
+/// A file is cached only if its last change is this old. File system timestamps can be as coarse as two seconds.
 const MIN_FILE_AGE_NANOS: i64 = 10_000_000_000;
 
-/// How many bytes the digest in front of the content has.
+/// The length of the SHA-256 digest that precedes the content.
 const DIGEST_BYTES: usize = 32;
 
-/// A file, as the system describes it.
+/// A fingerprint of a file: the metadata by which changes are detected.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct FileMark {
-    /// Its path.
+    /// The file's path.
     pub path: String,
-    /// Its device and inode.
+    /// The device and inode numbers.
     pub identity: (u64, u64),
-    /// Its size in bytes.
+    /// The size in bytes.
     pub bytes: u64,
-    /// When its content was changed, in nanoseconds since 1970.
+    /// The mtime, in nanoseconds since 1970.
     pub modified: i64,
-    /// When anything about it was changed. No program can choose this time.
+    /// The ctime, in nanoseconds since 1970. Unlike the mtime, programs cannot set it.
     pub changed: i64,
 }
 
-/// What was read in a place.
+/// The files at one location, and the columns that were read from them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 struct CacheEntry {
     files: Vec<FileMark>,
     columns: Range<usize>,
 }
 
-/// Results with the places that they come from.
+/// Cached results, indexed by where they were read from.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ResultsCache {
     /// The results.
     pub results: Results,
-    /// By path.
+    /// The entries for runs on disk, by path.
     places: BTreeMap<String, CacheEntry>,
     /// The columns of runs in a ledger, by a key that changes with their results.
     runs: BTreeMap<String, Range<usize>>,
-    /// The places whose files have no time. Theirs depends on the other runs.
+    /// The keys of runs whose files record no start time. That time is inferred from the other runs.
     pub(crate) undated: BTreeSet<String>,
 }
 
 impl ResultsCache {
-    /// Reads what [`ResultsCache::write`] has written. `version` is the version of the program, which may read files
-    /// in another way than the last one.
+    /// Decodes the output of [`ResultsCache::write`]. Returns `None` if it is corrupt or from another `version` of
+    /// Multibeam, which may parse files differently.
     #[must_use]
     pub fn read(bytes: &[u8], version: &str) -> Option<Self> {
         let (sum, content) = bytes.split_at_checked(DIGEST_BYTES)?;
         (digest(content, version) == sum).then(|| postcard::from_bytes(content).ok()).flatten()
     }
 
-    /// Encodes the stored results as bytes.
+    /// Encodes the cache as bytes.
     #[must_use]
     pub fn write(&self, version: &str) -> Vec<u8> {
         let content = postcard::to_stdvec(self).unwrap_or_default();
         [digest(&content, version), content].concat()
     }
 
-    /// The columns that were read from these files, unless one of them is not the same any more.
+    /// The columns that were read from these files; `None` if any file has changed.
     #[must_use]
     pub fn find(&self, path: &str, files: &[FileMark]) -> Option<Range<usize>> {
         let entry = self.places.get(path)?;
@@ -84,12 +84,13 @@ impl ResultsCache {
         self.runs.get(key).cloned()
     }
 
-    /// Notes that the columns since `first_column` are those of a run in a ledger. Other results need another key.
+    /// Records that the columns from `first_column` onward belong to a run in a ledger. `key` must change whenever the
+    /// run's results do.
     pub fn add_run(&mut self, key: String, first_column: usize) {
         self.runs.insert(key, first_column..self.results.len());
     }
 
-    /// Notes that the columns since `first_column` were read from these files after `now`.
+    /// Records that the columns from `first_column` onward were read from these files, no earlier than `now`.
     pub fn add(&mut self, path: &str, files: Vec<FileMark>, first_column: usize, now: i64) {
         let is_settled = |file: &FileMark| file.changed.saturating_add(MIN_FILE_AGE_NANOS) < now;
         if files.iter().all(is_settled) {

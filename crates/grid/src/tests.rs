@@ -1,4 +1,4 @@
-//! The rules, each with a small grid.
+//! Tests each classification rule on a small grid.
 
 mod gate;
 mod page;

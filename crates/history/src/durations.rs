@@ -1,6 +1,6 @@
-//! How long a spec should take, whether it is known or not.
+//! Estimates the duration and the load of a spec, with or without timing history.
 //!
-//! The first of these that knows something decides:
+//! The first of these sources that has data is used:
 //!
 //! 1. how long the test took with the same labels, whatever name a release gives it;
 //! 2. how long it took with any labels, even with other tags (in another Kubernetes version);
@@ -30,18 +30,18 @@ const MAX_SAMPLES_USED: usize = 9;
 /// How many specs of a SIG the history needs before their median replaces the built-in table's.
 const MIN_SPECS_FOR_MEDIAN: usize = 5;
 
-/// The estimate if nothing at all is known, which needs an empty table.
+/// The estimate without any data, which happens only with an empty table.
 const FALLBACK_STATS: RobustStats =
     RobustStats { typical: Duration::from_secs(1), spread: Duration::from_secs(1) };
 
-/// The least guess for a `[Slow]` spec. Kubernetes gives that tag to specs that take longer.
+/// The minimum guess for a `[Slow]` spec. Kubernetes gives that tag to specs that take longer.
 const MIN_SLOW_GUESS: Duration = Duration::from_secs(120);
 
-/// How long a spec works. If it takes longer, it waits for the rest of the time: on a busy machine, conformance tests of
-/// any length take only seconds longer than on an idle one.
+/// How long a spec is assumed to be busy. For the rest of its duration it waits: on a busy machine, conformance tests
+/// of any length take only seconds longer than on an idle one.
 const BUSY_TIME: Duration = Duration::from_secs(8);
 
-/// The least weight of a spec that is not in the table. Nobody has looked at whether it really waits.
+/// The minimum weight of a spec that is not in the table, because it is unverified that the spec mostly waits.
 const MIN_WEIGHT: f64 = 0.25;
 
 /// How long a spec should take.
@@ -55,7 +55,7 @@ pub struct Estimate {
     pub basis: Basis,
 }
 
-/// What an estimate is based on, the best first.
+/// The source of an estimate, best first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Basis {
@@ -76,7 +76,7 @@ pub enum Basis {
 pub struct Durations {
     /// Durations with the same labels.
     same_labels: BTreeMap<TestKey, RobustStats>,
-    /// Durations with any labels, by folded text.
+    /// Durations with any labels, by folded text (lower case, without tags).
     any_labels: BTreeMap<String, RobustStats>,
     table: Option<&'static Table>,
     by_sig: BTreeMap<String, RobustStats>,
@@ -181,7 +181,8 @@ impl Durations {
         }
     }
 
-    /// The same durations for a run with or without `--skip-idle-waits`.
+    /// The same durations for a run with or without `--skip-idle-waits`, which saves some serial specs a minute of
+    /// waiting for absent add-ons.
     #[doc(hidden)]
     #[must_use]
     pub fn skipping_idle_waits(self, skips_idle_waits: bool) -> Self {
@@ -209,7 +210,7 @@ impl Durations {
         if basis.is_guess() && typical < MIN_SLOW_GUESS && text.contains("[Slow]") {
             return Estimate { expected: MIN_SLOW_GUESS, spread: MIN_SLOW_GUESS / 2, basis };
         }
-        // A spec that is quicker than the wait has run on a cluster with the add-ons.
+        // A spec that is quicker than the idle wait ran on a cluster with the awaited add-ons, so nothing is saved.
         if self.skips_idle_waits
             && typical >= idle_waits::IDLE_WAIT_TIME
             && idle_waits::has_idle_wait(text)
@@ -228,7 +229,7 @@ impl Durations {
     }
 
     /// The load of a spec while it runs: 1 for an ordinary one, nearly 0 for one that only waits, and more for a heavy
-    /// one. It follows the duration, and so what earlier runs have shown, unless the table knows better.
+    /// one. It is derived from the expected duration, unless the built-in table lists a weight.
     #[must_use]
     pub fn weight(&self, text: &str) -> f64 {
         let folded = fold(text);
@@ -240,7 +241,7 @@ impl Durations {
             let learned = weight_for(estimate.expected).max(MIN_WEIGHT);
             return if estimate.basis.is_guess() { 1.0 } else { learned };
         };
-        // A spec that a crowd has slowed down must not weigh less, or the next crowd is larger.
+        // A spec that contention slowed down must not weigh less, or the next run would have even more contention.
         let weight = weight_for(estimate.expected.min(*table_duration));
         table.weights.get(&folded).copied().unwrap_or(weight)
     }
@@ -253,8 +254,8 @@ impl Durations {
     }
 }
 
-/// Whether the history should keep how long a spec took. A spec that failed or skipped itself is
-/// likely to do so again, so that is better than a guess. The built-in table is better still.
+/// Whether the history should keep how long a spec took. A spec that failed or skipped itself is likely to do so again,
+/// so its duration is better than a guess. It is kept unless the built-in table lists the spec.
 #[doc(hidden)]
 #[must_use]
 pub fn should_record_duration(text: &str, state: SpecState, duration: Duration) -> bool {

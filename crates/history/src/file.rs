@@ -1,14 +1,13 @@
-//! A history as a file: CSV with one line for each duration.
+//! Reads and writes the timing history as CSV, with one line for each duration.
 //!
 //! ```csv
 //! spec,seconds,labels,run,ended
 //! "[sig-node] Probing should be restarted",41.207,"{""cni"":""cilium""}",20261129-0200-1f2e/v1.36,2026-11-29T02:31:07Z
 //! ```
 //!
-//! Columns are found by their names, in any order and case, also in files that a spreadsheet has saved. Other
-//! columns are ignored. Only `spec` and `seconds` are required, so that tables from elsewhere work as well. A
-//! line that makes no sense is a [`Problem`] and is skipped. Reading fails only if the header shows that the
-//! file is not a history.
+//! Columns are found by their names, in any order and case, also in files that a spreadsheet has saved. Other columns
+//! are ignored. Only `spec` and `seconds` are required, so that tables from elsewhere work as well. An invalid line is
+//! a [`Problem`] and is skipped. Reading fails only if the header shows that the file is not a history.
 //!
 //! A name that a spreadsheet would run as a formula is written after an apostrophe. Then the file has one more column,
 //! `marked`, which names the columns of a line where that was done. All other apostrophes belong to their names.
@@ -36,10 +35,10 @@ const MAX_BYTES: u64 = 256 << 20;
 
 const COLUMNS: [&str; 6] = ["spec", "seconds", "labels", "run", "ended", "marked"];
 
-/// What spreadsheets call a line with sums.
+/// The labels that spreadsheets give to rows of totals.
 const TOTAL_ROW_LABELS: [&str; 5] = ["total", "totals", "subtotal", "grand total", "sum"];
 
-/// What applies to lines that do not say where they come from.
+/// The defaults for lines without a run, an end time, or labels.
 #[derive(Clone, Debug, Default)]
 pub struct Origin {
     /// The source, such as a run.
@@ -55,29 +54,29 @@ pub struct Origin {
 pub struct ParsedHistory {
     /// One measurement for each source and set of labels.
     pub lessons: Vec<Measurement>,
-    /// Lines that make no sense.
+    /// The invalid lines.
     pub problems: Problems,
 }
 
-/// Lines that make no sense: the first ones, and how many there are.
+/// The first few invalid lines, and their total number.
 #[derive(Clone, Debug, Default)]
 pub struct Problems {
-    /// The first ones.
+    /// The problems that are reported individually.
     pub told: Vec<Problem>,
     /// How many problems there are, including those that are not listed.
     pub count: usize,
 }
 
-/// A line that makes no sense.
+/// An invalid line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// The line, from 1; 0 when it is not known.
     pub line: u64,
-    /// What was expected there.
+    /// Why the line is invalid.
     pub what: Mistake,
 }
 
-/// What is wrong with a line.
+/// The reason why a line is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Mistake {
     /// The row has no spec.
@@ -126,7 +125,7 @@ pub enum FileError {
 // === impl Problems ===
 
 impl Problems {
-    /// Adds one.
+    /// Records an invalid line.
     pub fn push(&mut self, line: u64, reason: Mistake) {
         self.count += 1;
         if self.told.len() < MAX_LISTED_PROBLEMS {
@@ -134,7 +133,7 @@ impl Problems {
         }
     }
 
-    /// How many there are besides the first ones.
+    /// The number of problems that are not listed.
     #[must_use]
     pub fn more(&self) -> usize {
         self.count - self.told.len()
@@ -153,7 +152,7 @@ impl fmt::Display for Problem {
 // === impl Mistake ===
 
 impl Mistake {
-    /// This is not a number of seconds that a spec can take.
+    /// The error for a field that is not a valid duration.
     #[must_use]
     pub fn seconds(field: &str) -> Self {
         Self::Seconds(excerpt(field))
@@ -208,7 +207,7 @@ fn not_a_history(error: csv::Error) -> FileError {
     }
 }
 
-/// Where the columns are.
+/// The index of each column.
 struct Columns {
     spec: usize,
     seconds: usize,
@@ -216,7 +215,7 @@ struct Columns {
     run: Option<usize>,
     ended: Option<usize>,
     marked: Option<usize>,
-    /// Fields of the header.
+    /// The number of fields in the header.
     width: usize,
     decimal_comma: bool,
 }
@@ -245,7 +244,7 @@ impl Columns {
         Ok(Self { spec, seconds, labels, run, ended, marked, width, decimal_comma: false })
     }
 
-    /// Whether a spreadsheet has added the line. Those that were exported name their run.
+    /// Whether the line is a total that a spreadsheet added. Exported lines always name their run.
     fn is_total_row(&self, record: &StringRecord) -> bool {
         let spec = record.get(self.spec).unwrap_or_default().trim().trim_end_matches(':');
         let has_run = self.run.and_then(|at| record.get(at)).is_some_and(|run| !run.is_empty());

@@ -1,8 +1,8 @@
-//! What is remembered of earlier runs.
+//! The timing history: a bounded store of spec durations from earlier runs.
 //!
-//! It does not matter how often or in which order measurements arrive: a spec has at most one duration from each
-//! source, and the newest ones stay. So a measurement may arrive twice, and two histories can be merged. (Only
-//! when the size limits are reached, the order decides what is dropped first.)
+//! It does not matter how often or in which order measurements arrive: a spec has at most one duration from each source
+//! (a target of a run, or an imported file), and the newest durations are kept. So a measurement may arrive twice, and
+//! two histories can be merged. The order matters only at the size limits, where it decides what is dropped first.
 
 use std::cmp::Reverse;
 use std::collections::btree_map::Entry;
@@ -31,7 +31,7 @@ const MAX_SAMPLES_PER_SOURCE: u64 = 25_000;
 /// How many durations are kept altogether. Each takes about 6 bytes of a snapshot, and each spec its text.
 const MAX_SAMPLES: u64 = 500_000;
 
-/// The most bytes of a spec's text. Nobody writes longer ones.
+/// The maximum length of a spec's text. Real ones are shorter.
 const MAX_TEXT_BYTES: usize = 4096;
 
 /// The longest possible duration of a spec: one day.
@@ -39,7 +39,7 @@ pub const MAX_SPEC_DURATION: Duration = Duration::from_secs(24 * 3600);
 
 const MAX_SPEC_MILLIS: u32 = 24 * 3600 * 1000;
 
-/// What distinguishes a target, such as `cni` and `kube-proxy`.
+/// The labels of a target, such as `cni` and `kube-proxy`.
 pub type Labels = BTreeMap<String, String>;
 
 /// How long specs took.
@@ -80,7 +80,7 @@ pub struct DurationSample<'a> {
     pub at: Timestamp,
 }
 
-/// A spec with everything that is remembered about it.
+/// A spec with all its recorded durations.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row<'a> {
     /// The spec's text, with single spaces.
@@ -92,7 +92,7 @@ pub struct Row<'a> {
 // === impl Row ===
 
 impl Row<'_> {
-    /// Adds what is remembered under another name.
+    /// Merges the durations recorded under another name of the same test.
     fn join(&mut self, other: Self) {
         let newest = |row: &Self| row.seen.first().map(|sample| sample.at);
         if newest(&other) > newest(self) {
@@ -128,7 +128,7 @@ pub enum HistoryError {
 // === impl History ===
 
 impl History {
-    /// Whether nothing is remembered.
+    /// Whether the history has no durations.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.specs.is_empty()
@@ -154,8 +154,8 @@ impl History {
         })
     }
 
-    /// All tests. If releases write the name of a test in different ways, it has the name that ran last, and
-    /// everything that is remembered under any of its names.
+    /// All tests. A test whose name differs between releases gets its most recent name, and the durations of all its
+    /// names.
     #[must_use]
     pub fn tests(&self) -> BTreeMap<TestKey, Row<'_>> {
         let mut tests: BTreeMap<TestKey, Row<'_>> = BTreeMap::new();
@@ -244,15 +244,14 @@ impl History {
         free
     }
 
-    /// The sources with the same labels as this one.
     fn sources_with_same_labels(&self, id: u32) -> BTreeSet<u32> {
         let labels = self.sources.get(&id).map(|source| &source.labels);
         let same_labels = self.sources.iter().filter(|(_, source)| Some(&source.labels) == labels);
         same_labels.map(|(id, _)| *id).collect()
     }
 
-    /// Adds a duration, and removes the oldest one with the same labels if there are too many. Returns false
-    /// if it is already known, is too old itself, or there is no room for it.
+    /// Adds a duration, and removes the oldest one with the same labels if there are too many. Returns false if it is a
+    /// duplicate, is too old itself, or exceeds a size limit.
     fn add(&mut self, spec: String, sample: Sample, same_labels: &BTreeSet<u32>) -> bool {
         let Self { sources, specs, samples: total } = self;
         let source_samples = sources.get(&sample.source).map_or(0, |source| source.samples);
@@ -290,7 +289,7 @@ impl History {
         sources.len() > MAX_SOURCES || specs.len() >= MAX_SPECS || *samples > MAX_SAMPLES
     }
 
-    /// The oldest source, except for the one that has just sent a measurement, however old that is.
+    /// The oldest source other than `current`, which is kept however old it is.
     fn oldest_source_except(&self, current: u32) -> Option<u32> {
         let others = self.sources.keys().copied().filter(|id| *id != current);
         others.min_by_key(|id| recency_key(&self.sources, *id))

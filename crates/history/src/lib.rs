@@ -2,13 +2,12 @@
 //!
 //! Until a history is full, the order and repetition of its inputs make no difference.
 //!
-//! [`History`] is what is remembered: a few recent durations of each spec for each set of labels. The ledger
-//! keeps one, and a results directory has one as a [file](mod@file). [`Durations`] is made from it: an
-//! expected duration with a spread for every spec, known or not. The scheduler, plans, and forecasts all use
-//! it.
+//! [`History`] stores a few recent durations of each spec for each set of labels. The ledger keeps one, and a results
+//! directory has one as a [file](mod@file). [`Durations`] is derived from it: an expected duration with a spread for
+//! every spec, known or not. The scheduler, plans, and forecasts all use it.
 //!
-//! What this crate never does: it opens no file, reads no clock, and refuses no content. A history without
-//! useful data gives the same durations as the built-in table.
+//! This crate opens no file, reads no clock, and refuses no content. A history without useful data gives the same
+//! durations as the built-in table.
 
 mod compat;
 mod durations;

@@ -1,13 +1,13 @@
 //! Summarises several durations so that a single bad run hardly changes the result.
 //!
-//! The median and the median absolute deviation have a breakdown point of one half: fewer than half of the
-//! values can be anything, and the result stays within the range of the others (Rousseeuw and Croux:
-//! *Alternatives to the Median Absolute Deviation*, JASA 88, 1993). For a mean, it is zero.
+//! The median and the median absolute deviation tolerate outliers: as long as fewer than half of the values are wrong,
+//! the result stays within the range of the others (Rousseeuw and Croux: *Alternatives to the Median Absolute
+//! Deviation*, JASA 88, 1993). In contrast, a single outlier can move a mean arbitrarily far.
 
 use std::time::Duration;
 
-/// Makes the median absolute deviation of normally distributed values their standard deviation
-/// (1 / Φ⁻¹(3/4), from the same paper).
+/// Converts the median absolute deviation of normally distributed values to their standard deviation (1 / Φ⁻¹(3/4),
+/// from the same paper).
 const MAD_TO_STD_DEV: f64 = 1.4826;
 
 /// How much durations differ from run to run if too few are known to tell, as a fraction of the expected

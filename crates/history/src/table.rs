@@ -1,5 +1,5 @@
-//! The durations and weights of Kubernetes' conformance tests, for users without a history. `data/README.md` says where
-//! they come from.
+//! The built-in durations and load weights of Kubernetes' conformance tests, for users without a timing history. An
+//! ordinary spec weighs 1. `data/README.md` says where the data comes from.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -9,10 +9,11 @@ use multibeam_model::spec_text::{fold, sig};
 
 const TABLE: &str = include_str!("../data/durations.csv");
 
-/// What is known by spec, and by SIG.
+/// The built-in durations and weights, by spec and by SIG.
 #[derive(Debug, Default)]
 pub(crate) struct Table {
-    /// Durations by folded text, because names change between versions mostly in their white space and tags.
+    /// Durations by folded text (lower case, no tags), because names change between versions mostly in their white
+    /// space and tags.
     pub(crate) specs: BTreeMap<String, Duration>,
     /// The weights that do not follow from the duration, by folded text.
     pub(crate) weights: BTreeMap<String, f64>,
@@ -23,7 +24,7 @@ pub(crate) struct Table {
 // === impl Table ===
 
 impl Table {
-    /// The built-in one.
+    /// The built-in table, parsed on first use.
     pub(crate) fn built_in() -> &'static Self {
         static BUILT_IN: OnceLock<Table> = OnceLock::new();
         BUILT_IN.get_or_init(|| {

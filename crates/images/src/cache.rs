@@ -1,4 +1,4 @@
-//! The suites that were taken out of images, kept for later runs.
+//! An on-disk cache of the suite binaries extracted from images.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -9,15 +9,15 @@ use crate::manifest::{Digest, Platform};
 use crate::release::Release;
 use crate::scratch::LockedTempDir;
 
-/// The file with the names that an image was found under, one per line.
+/// The file that lists a cache entry's image names, one per line.
 const NAMES_FILE: &str = "images";
 
-/// The programs of a suite.
+/// The file name of the suite's binary.
 pub(crate) const E2E_TEST: &str = "e2e.test";
 
 pub(crate) const KUBECTL: &str = "kubectl";
 
-/// The programs of a suite.
+/// The binaries of a suite.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SuiteFiles {
     /// The suite.
@@ -26,11 +26,11 @@ pub struct SuiteFiles {
     pub kubectl: Option<PathBuf>,
     /// Where the files are from: the name of the image, or a path.
     pub image: String,
-    /// Whether the files were there before, so that nothing was downloaded or unpacked.
+    /// Whether the files already existed, so that nothing was downloaded or unpacked.
     pub cached: bool,
 }
 
-/// The suites of one release for this machine: a folder for each image, named by its digest.
+/// The cached suites of one release for this architecture: one directory per image, named by its digest.
 pub(crate) struct SuiteCache {
     dir: PathBuf,
     prefix: String,
@@ -42,12 +42,12 @@ impl SuiteCache {
         Self { dir: cache.join("suites"), prefix }
     }
 
-    /// A place for unfinished files on the same disk.
+    /// Creates a temporary directory on the cache's file system.
     pub(crate) fn create_scratch_dir(&self) -> Result<LockedTempDir, ImageError> {
         LockedTempDir::new(&self.dir)
     }
 
-    /// The suite that was found under a name before.
+    /// Finds a cached suite by image name.
     pub(crate) fn by_name(&self, name: &str) -> Option<PathBuf> {
         let entries = fs::read_dir(&self.dir).ok()?.flatten();
         let mut candidates = entries.filter(|entry| {
@@ -60,7 +60,7 @@ impl SuiteCache {
         candidates.find_map(|entry| Some(entry.path()).filter(has_name))
     }
 
-    /// The suite of an image, which gets another name.
+    /// Finds a cached suite by digest, and records `name` as another name for it.
     pub(crate) fn by_digest(&self, digest: &Digest, name: &str) -> Option<PathBuf> {
         let dir = self.entry_path(digest);
         let names = File::options().append(true).open(dir.join(NAMES_FILE));
@@ -69,7 +69,7 @@ impl SuiteCache {
         Some(dir)
     }
 
-    /// Keeps a folder with a suite. It is either there as a whole, or not at all.
+    /// Atomically moves a directory with a complete suite into the cache.
     pub(crate) fn insert(
         &self,
         staged: &Path,
@@ -99,7 +99,6 @@ impl SuiteCache {
     }
 }
 
-/// The programs in a folder.
 pub(crate) fn suite_files_in(dir: &Path, image: String, cached: bool) -> SuiteFiles {
     let kubectl = dir.join(KUBECTL);
     SuiteFiles {

@@ -1,27 +1,27 @@
-//! What can go wrong with images.
+//! Errors from reading, writing, and copying container images.
 
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why an image cannot be read, written, or copied. No text contains a login or the query of a URL.
+/// Why an image cannot be read, written, or copied. No message contains credentials or a URL's query.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ImageError {
-    /// Neither a registry nor a path.
+    /// A source or destination is neither a registry nor a path.
     #[error("expected a registry or a path, got {text:?} (hint: {hint})")]
     Place {
-        /// What the user wrote.
+        /// The user's input.
         text: String,
-        /// What to write instead.
+        /// A suggested correction.
         hint: String,
     },
-    /// Not a release.
+    /// A release version is invalid.
     #[error("expected a release such as v1.36.2, got {0:?}")]
     Release(String),
-    /// Not the name of an image.
+    /// An image reference is invalid.
     #[error("expected an image such as registry.k8s.io/pause:3.10, got {0:?}")]
     Name(String),
-    /// Not a platform.
+    /// A platform name is invalid.
     #[error("expected a platform such as linux/amd64, got {0:?}")]
     NoPlatform(String),
     /// Two images would get the same name in a mirror.
@@ -42,7 +42,7 @@ pub enum ImageError {
         /// The cause.
         why: String,
     },
-    /// The registry wants another login, or refuses this one.
+    /// The registry requires credentials, or rejects the given ones.
     #[error(
         "the registry {registry} refuses access to {image}{login} (hint: `docker login {registry}`)"
     )]
@@ -51,7 +51,7 @@ pub enum ImageError {
         registry: String,
         /// The image.
         image: String,
-        /// What is wrong with the stored login, if anything, and what the registry says.
+        /// The problem with the stored credentials, if any, and the registry's message.
         login: String,
     },
     /// A server forbids a download, and no login can change that.
@@ -63,7 +63,7 @@ pub enum ImageError {
         registry: String,
         /// The image.
         image: String,
-        /// Its answer.
+        /// The server's response.
         why: String,
     },
     /// The registry refuses an image that is pushed.
@@ -73,17 +73,17 @@ pub enum ImageError {
         registry: String,
         /// The image.
         image: String,
-        /// Its answer.
+        /// The registry's response.
         why: String,
     },
-    /// The registry fails, although it was asked several times.
+    /// The registry fails despite retries.
     #[error("the registry {registry} fails for {image}: {why}")]
     Registry {
         /// Host and port.
         registry: String,
         /// The image.
         image: String,
-        /// Its answer.
+        /// The registry's response.
         why: String,
     },
     /// There is no such image.
@@ -91,35 +91,35 @@ pub enum ImageError {
     Missing {
         /// The image.
         image: String,
-        /// A hint with the nearest ones, if there are any.
+        /// A hint that lists similar images, if there are any.
         others: String,
     },
-    /// The image is for other machines.
+    /// The image does not exist for the required platform.
     #[error("{image} is not available for {wanted}, only for {found}")]
     Platform {
         /// The image.
         image: String,
         /// The platform of this machine, or the one that was asked for.
         wanted: String,
-        /// The platforms that it has.
+        /// The available platforms.
         found: String,
     },
-    /// What arrived is not what was announced.
+    /// Content does not match its digest.
     #[error("{what} is damaged: expected {expected}, got {found}")]
     Digest {
-        /// Which part of which image.
+        /// The affected image or blob.
         what: String,
         /// The digest in the manifest.
         expected: String,
         /// The digest of the content.
         found: String,
     },
-    /// The content cannot be understood.
+    /// The content cannot be parsed.
     #[error("{what} cannot be read: {why}")]
     Malformed {
         /// The file or image.
         what: String,
-        /// What is wrong with it.
+        /// The parse error.
         why: String,
     },
     /// The image has no suite.
@@ -127,12 +127,12 @@ pub enum ImageError {
         "{0} has no /usr/local/bin/e2e.test (hint: the conformance image of Kubernetes has it)"
     )]
     NoSuite(String),
-    /// The disk fails.
+    /// A file system operation failed.
     #[error("cannot {what} {}: {source}", .path.display())]
     Disk {
         /// `read` or `write`.
         what: &'static str,
-        /// Where.
+        /// The file or directory.
         path: PathBuf,
         /// The cause.
         source: io::Error,
@@ -140,8 +140,8 @@ pub enum ImageError {
 }
 
 impl ImageError {
-    /// Whether the user asked for something that does not exist. Otherwise the network, the registry, or the
-    /// disk failed, and the same may work later.
+    /// Whether the user's input is at fault. Otherwise the network, the registry, or the disk failed, and a retry may
+    /// succeed.
     #[must_use]
     pub fn is_input(&self) -> bool {
         match self {
@@ -155,7 +155,7 @@ impl ImageError {
         }
     }
 
-    /// An error that does not come from the system is about the content.
+    /// Maps an OS error to `Disk`, and any other read error to `Malformed`.
     pub(crate) fn read(path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |error| match error.raw_os_error() {
             Some(_) => Self::disk("read", path)(error),

@@ -1,4 +1,4 @@
-//! Taking programs out of an image.
+//! Extracts `e2e.test` and `kubectl` from a container image.
 
 use std::fs::{self, File};
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,26 +16,26 @@ use crate::manifest::{Descriptor, Manifest, ManifestContent, Platform, platform_
 use crate::store::Image;
 use crate::unpack::UnpackBudget;
 
-/// The folder of the image that has them.
+/// The directory of the binaries in the image.
 const BIN_DIR: &str = "usr/local/bin";
 
-/// What takes time.
+/// The current phase of fetching a suite.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// The image is looked up.
+    /// The image's manifest is being resolved.
     Looking,
-    /// Its layers are downloaded. Not all of them may be needed.
+    /// The layers are being downloaded. Not all of them may be needed.
     Downloading {
         /// Bytes that have arrived.
         done: u64,
         /// Bytes of all layers.
         total: u64,
     },
-    /// The programs are taken out of the layers.
+    /// The binaries are being extracted from the layers.
     Unpacking,
 }
 
-/// Takes the programs out of an image, and writes them to a new folder.
+/// Extracts the binaries from an image into the new directory `to`.
 pub(crate) async fn extract_binaries(
     image: &Image<'_>,
     name: &str,
@@ -59,7 +59,7 @@ pub(crate) async fn extract_binaries(
         let why = "it has too many symlinks in the paths of its binaries";
         if lookup_budget > 0 { Ok(location) } else { Err(ImageError::malformed(name, why)) }
     };
-    // The programs are in the highest layers, and what those have hides the rest.
+    // Read from the top down: the binaries are in the top layers, which override the lower ones.
     for layer in layers.iter().rev() {
         if downloaded + layer.size > MAX_SUITE_LAYER_BYTES {
             let why = format!(
@@ -96,7 +96,7 @@ pub(crate) async fn extract_binaries(
     Ok(())
 }
 
-/// The configuration of an image says what it is for, also if there is no list of platforms.
+/// Checks the architecture in the image's config, which exists even without a multi-platform index.
 async fn check_platform(
     image: &Image<'_>,
     name: &str,
@@ -128,7 +128,7 @@ async fn check_platform(
     Err(platform_error(name, &host, &[format!("{}/{}", actual.os, actual.architecture)]))
 }
 
-/// Writes a file of a layer, so that it can be started.
+/// Extracts entry `number` of a layer as an executable file.
 async fn extract_executable(
     name: &str,
     layer: FileSlice,
@@ -147,7 +147,7 @@ async fn extract_executable(
     })
 }
 
-/// Does slow work beside the tasks.
+/// Runs `work` on the blocking thread pool, and propagates its panics.
 async fn run_blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,

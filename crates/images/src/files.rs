@@ -1,4 +1,4 @@
-//! Files in a folder or in an archive, read in the same way.
+//! Reads files from a directory or a tar archive through one interface.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -18,7 +18,7 @@ use crate::unpack::{Compression, UnpackBudget, detect_compression, limit_exceede
 /// The size of a header in a tar archive.
 const TAR_BLOCK: u64 = 512;
 
-/// How many links lead from one name in an archive to a file, at most.
+/// The maximum length of a chain of links in an archive.
 const MAX_LINK_DEPTH: usize = 40;
 
 /// A file, or a part of one.
@@ -29,21 +29,20 @@ pub(crate) struct FileSlice {
     len: u64,
 }
 
-/// Reads a [`FileSlice`] from its beginning.
+/// Reads a [`FileSlice`] sequentially.
 #[derive(Debug)]
 pub(crate) struct FileSliceReader {
     slice: FileSlice,
     position: u64,
 }
 
-/// A folder, or an archive that stands for one.
+/// A directory, or an archive that is read like one.
 #[derive(Debug)]
 pub(crate) enum FileTree {
     Directory(PathBuf),
     Archive { file: Arc<File>, members: BTreeMap<String, ArchiveMember> },
 }
 
-/// What an archive has under a name.
 #[derive(Debug)]
 pub(crate) enum ArchiveMember {
     Data { start: u64, len: u64 },
@@ -58,7 +57,7 @@ impl FileSlice {
         Ok(Self { file: Arc::new(file), start: 0, len })
     }
 
-    /// Opens a regular file. A pipe or a device could keep its reader for ever.
+    /// Opens a regular file. A pipe or a device could block forever.
     fn open(path: &Path) -> io::Result<Self> {
         if !fs::metadata(path)?.is_file() {
             return Err(io::Error::other("expected a regular file"));
@@ -71,7 +70,7 @@ impl FileSlice {
         self.file.metadata().map(|file| (file.dev(), file.ino(), self.start))
     }
 
-    /// Fails if the piece has more than `max_bytes` bytes.
+    /// Fails if the slice is longer than `max_bytes`.
     pub(crate) fn check_size(self, max_bytes: u64) -> io::Result<Self> {
         if self.len > max_bytes {
             return Err(limit_exceeded(format_args!("at most {max_bytes} bytes")));
@@ -138,7 +137,7 @@ impl FileTree {
                     ArchiveMember::Data { start: entry.start, len: entry.size }
                 }
                 tar::EntryType::Symlink | tar::EntryType::Link => {
-                    // Hard links are named from the top.
+                    // Hard link targets are relative to the archive's root.
                     let from = if entry.kind == tar::EntryType::Link { "" } else { &name };
                     ArchiveMember::Link(resolve_link(from, &String::from_utf8_lossy(entry.target)))
                 }
@@ -152,7 +151,7 @@ impl FileTree {
 
     /// Opens a file.
     pub(crate) fn open(&self, name: &str) -> io::Result<FileSlice> {
-        // A name out of a manifest must not lead out of the folder.
+        // A path from a manifest must not escape the directory.
         let name = normalize_path(name.as_bytes()).ok_or(io::ErrorKind::NotFound)?;
         let (file, members) = match self {
             Self::Directory(dir) => return FileSlice::open(&dir.join(name)),
@@ -172,13 +171,13 @@ impl FileTree {
     }
 }
 
-/// Reads a file with settings.
+/// Reads a configuration file, with a size limit.
 pub(crate) fn read_small_file(path: &Path) -> io::Result<Vec<u8>> {
     read_at_most(File::open(path)?, MAX_JSON_BYTES)?
         .ok_or_else(|| limit_exceeded(format_args!("at most {MAX_JSON_BYTES} bytes")))
 }
 
-/// Opens an archive that may be compressed. The plain content is written to `scratch` then.
+/// Opens an archive. A compressed one is first decompressed into `scratch`.
 pub(crate) fn open_archive(path: &Path, scratch: &Path) -> io::Result<FileTree> {
     let archive = FileSlice::open(path)?;
     if archive.compression()?.is_none() {

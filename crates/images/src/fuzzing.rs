@@ -1,4 +1,5 @@
-//! The readers of this crate, for the fuzzer. It cannot get past digests, so here each reader gets bytes directly.
+//! A fuzzing entry point for this crate's parsers. Each gets the bytes directly, because a fuzzer cannot pass digest
+//! checks.
 
 use std::io;
 use std::path::Path;
@@ -12,11 +13,11 @@ use crate::manifest::Manifest;
 use crate::scratch::LockedTempDir;
 use crate::unpack::UnpackBudget;
 
-/// Reads bytes as a layer with a suite, as a manifest, and as an archive of images, and says which of these they
-/// are. Files are written below `dir`, and removed.
+/// Parses `bytes` as a layer with a suite, as a manifest, and as an image archive, and returns which of these
+/// succeeded. Temporary files go into `dir`.
 ///
 /// # Panics
-/// When the folder cannot be written.
+/// If `dir` is not writable.
 #[doc(hidden)]
 #[must_use]
 pub fn read_as_anything(bytes: &[u8], dir: &Path) -> [bool; 3] {

@@ -1,7 +1,7 @@
-//! Finding files in an image without unpacking it.
+//! Finds files in a container image's layers without unpacking them.
 //!
-//! An image is a pile of archives. What a higher one has or removes hides what is below it. Links are followed
-//! within the image, so nothing here ever touches a path of this machine.
+//! An image is a stack of tar archives. Entries and whiteouts in upper layers hide those below. Links are resolved
+//! within the image, so no host path is ever accessed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read, Write};
@@ -12,16 +12,16 @@ use multibeam_files::walk_tar;
 use crate::limits::{MAX_FILE_BYTES, MAX_HEADER_BYTES, MAX_SUITE_LAYER_BYTES};
 use crate::unpack::{UnpackBudget, limit_exceeded};
 
-/// How many links lead to a file at most, as in Linux.
+/// The maximum length of a chain of links, as in Linux.
 const MAX_LINK_DEPTH: usize = 40;
 
-/// What one layer has and removes.
+/// The entries and whiteouts of one layer.
 #[derive(Debug, Default)]
 pub(crate) struct Layer {
     entries: BTreeMap<String, Entry>,
-    /// Removed in the layers below.
+    /// Paths that this layer deletes from the layers below.
     whiteouts: BTreeSet<String>,
-    /// Folders that have nothing of the layers below.
+    /// Directories whose contents in the layers below are hidden.
     opaque_dirs: BTreeSet<String>,
 }
 
@@ -36,14 +36,14 @@ enum Entry {
     Other,
 }
 
-/// Where a file is.
+/// The result of searching the layers for a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FileLookup {
-    /// In this layer, counted from the top, with this number in its archive.
+    /// The layer's index from the top, and the entry's index in that layer.
     At(usize, u64),
     /// The image does not have it.
     Missing,
-    /// The next layer has to be read to know.
+    /// The result depends on a layer that has not been read yet.
     NeedsNextLayer,
 }
 
@@ -91,7 +91,7 @@ impl Layer {
         } else if let Some(name) = name.strip_prefix(".wh.") {
             self.whiteouts.insert(join(dir, name));
         } else {
-            // Not every archive lists the folders of its files. Above one that is known, all are.
+            // Archives may omit parent directories. If one is already recorded, so are its ancestors.
             for dir in path.rmatch_indices('/').map(|(end, _)| &path[..end]) {
                 if self.entries.contains_key(dir) {
                     break;
@@ -104,7 +104,7 @@ impl Layer {
         Ok(())
     }
 
-    /// Whether nothing of the layers below can be seen at a path.
+    /// Whether this layer hides `path` in the layers below.
     fn hides(&self, path: &str) -> bool {
         let is_non_directory =
             |dir| self.entries.get(dir).is_some_and(|entry| *entry != Entry::Directory);
@@ -117,8 +117,8 @@ impl Layer {
     }
 }
 
-/// Finds a file in the layers that have been read, the highest first. `has_all_layers` says that these are all. The
-/// bytes of each path that is looked up are taken from `lookup_budget`. When none are left, nothing is found.
+/// Finds a file in the layers read so far, topmost first. Each lookup subtracts its path's length from `lookup_budget`.
+/// Once that is zero, the file counts as missing.
 pub(crate) fn find_file(
     layers: &[Layer],
     has_all_layers: bool,
@@ -161,7 +161,7 @@ fn walk(
     Break(FileLookup::Missing)
 }
 
-/// What is at a path, with hard links followed.
+/// Looks up `path`, following hard links.
 fn resolve_entry<'a>(
     layers: &'a [Layer],
     has_all_layers: bool,
@@ -176,7 +176,7 @@ fn resolve_entry<'a>(
     EntryLookup::Missing
 }
 
-/// What is at a path, from some layer down.
+/// Looks up `path` in the layer with index `from`, and those below it.
 fn find_entry<'a>(
     layers: &'a [Layer],
     from: usize,
@@ -206,7 +206,7 @@ pub(crate) enum ExtractError {
     Writing(io::Error),
 }
 
-/// Copies the file with a number out of a layer, whose headers [`Layer::read`] has accepted.
+/// Copies entry `number` out of a layer that [`Layer::read`] has validated.
 pub(crate) fn extract_file(
     packed: impl Read,
     number: u64,
@@ -232,14 +232,14 @@ fn copy_entry(archive: impl Read, number: u64, to: &mut impl Write) -> Result<()
     }
 }
 
-/// A path in an archive, without `./` and the like. One with `..` or with other bytes than text has no use.
+/// Removes empty and `.` components. Returns `None` if the path is empty, contains `..`, or is not UTF-8.
 pub(crate) fn normalize_path(path: &[u8]) -> Option<String> {
     let path = std::str::from_utf8(path).ok()?;
     let parts: Vec<&str> = path.split('/').filter(|part| !["", "."].contains(part)).collect();
     (!parts.is_empty() && !parts.contains(&"..")).then(|| parts.join("/"))
 }
 
-/// Where a link at a path leads. Nothing is above the top.
+/// Resolves `target` relative to the path `link`. `..` stops at the root.
 pub(crate) fn resolve_link(link: &str, target: &str) -> String {
     let dir = link.rsplit_once('/').map_or("", |(dir, _)| dir);
     let dir = if target.starts_with('/') { "" } else { dir };
@@ -254,7 +254,7 @@ pub(crate) fn resolve_link(link: &str, target: &str) -> String {
     path.join("/")
 }
 
-/// The folders above a path, the top (`""`) included.
+/// The parent directories of a path, including the root (`""`).
 fn ancestors(path: &str) -> impl Iterator<Item = &str> {
     [""].into_iter().chain(path.match_indices('/').map(|(end, _)| &path[..end]))
 }
@@ -342,7 +342,7 @@ mod tests {
         assert_eq!(find(&top, false, "a/d"), FileLookup::NeedsNextLayer);
     }
 
-    /// An archive with a folder, a file, and links.
+    /// An archive with a directory, a file, and links.
     fn archive() -> Vec<u8> {
         let mut builder = tar::Builder::new(Vec::new());
         let long = "n".repeat(150);

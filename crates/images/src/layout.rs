@@ -1,4 +1,4 @@
-//! Images in a folder or an archive: an OCI layout, or what `docker save` writes.
+//! Reads images from a directory or archive, in OCI layout or `docker save` format.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -22,27 +22,27 @@ use crate::unpack::{UnpackBudget, limit_exceeded};
 /// The file that lists the images of an OCI layout.
 pub(crate) const INDEX_FILE: &str = "index.json";
 
-/// The annotations with the name of an image: the whole one, which some programs write, and one that often is
-/// only a tag.
+/// The annotations that name an image. Some tools write the full reference in the first. The second is often only a
+/// tag.
 pub(crate) const FULL_NAME_ANNOTATION: &str = "io.containerd.image.name";
 pub(crate) const REF_NAME_ANNOTATION: &str = "org.opencontainers.image.ref.name";
 
-/// The registry in the name of a conformance image for which a layout has only a tag, or no name at all.
+/// The registry to assume for a conformance image that has only a tag, or no name.
 const PLACEHOLDER_REGISTRY: &str = "localhost";
 
-/// How many images are named instead of one that is missing.
+/// The maximum number of alternatives to suggest for a missing image.
 const MAX_SUGGESTIONS: usize = 3;
 
-/// Images in a folder or an archive.
+/// The images in a directory or an archive.
 #[derive(Debug)]
 pub(crate) struct Layout {
-    /// What messages call the layout.
+    /// The layout's path, for messages.
     name: String,
     files: FileTree,
     images: Vec<LayoutImage>,
-    /// Blobs with other names than in an OCI layout.
+    /// The paths of blobs in a `docker save` archive, which differ from those of an OCI layout.
     docker_blob_paths: BTreeMap<Digest, String>,
-    /// Manifests that an archive of `docker save` lacks.
+    /// Manifests generated for a `docker save` archive, which has none.
     generated_manifests: BTreeMap<Digest, Bytes>,
 }
 
@@ -54,7 +54,7 @@ pub(crate) struct LayoutImage {
 }
 
 impl LayoutImage {
-    /// Its names that have a registry or a path. A conformance image gets one if it has none.
+    /// The image's names that include a registry or path. One is generated for a conformance image without any.
     pub(crate) fn full_names(&self) -> Vec<String> {
         let is_full = |name: &&String| name.contains('/') && names::parse_image(name).is_ok();
         let full = Vec::from_iter(self.names.iter().filter(is_full).cloned());
@@ -66,8 +66,8 @@ impl LayoutImage {
     }
 }
 
-/// The tag in a name that may be that of a conformance image, such as `conformance-acme:v1.36.2` or `v1.36.2`. The
-/// user has named this layout as the source of a suite, so more names count than in [`names::suite_tag`].
+/// The tag of a name that may refer to a conformance image, such as `conformance-acme:v1.36.2` or `v1.36.2`. More
+/// lenient than [`names::suite_tag`], because the user chose this layout as the suite's source.
 fn possible_suite_tag(name: &str) -> Option<&str> {
     let last = name.rsplit('/').next()?;
     let (repository, tag) = last.split_once(':').unwrap_or(("conformance", last));
@@ -75,7 +75,7 @@ fn possible_suite_tag(name: &str) -> Option<&str> {
 }
 
 impl Layout {
-    /// Opens a folder or an archive. A compressed archive is unpacked to `scratch` first.
+    /// Opens a directory or an archive. A compressed archive is unpacked to `scratch` first.
     pub(crate) fn open(path: &Path, scratch: &Path) -> Result<Self, ImageError> {
         let files = if path.is_dir() {
             FileTree::Directory(path.to_owned())
@@ -89,7 +89,7 @@ impl Layout {
             docker_blob_paths: BTreeMap::new(),
             generated_manifests: BTreeMap::new(),
         };
-        // `docker save` writes both files today. The first one says more.
+        // Recent versions of `docker save` write both files. The OCI index has more information.
         if let Ok(index) = layout.files.open(INDEX_FILE) {
             layout.read_index(&index)?;
         } else if let Ok(list) = layout.files.open("manifest.json") {
@@ -112,8 +112,8 @@ impl Layout {
         })
     }
 
-    /// The conformance image with a tag, and a whole name for it. A single image without a
-    /// release in its name is taken for it.
+    /// Returns the full name and digest of the conformance image with `requested_tag`. If the layout has only one
+    /// image, that image is the fallback, unless its name specifies a different release.
     pub(crate) fn find_conformance_image(
         &self,
         requested_tag: &str,
@@ -179,7 +179,7 @@ impl Layout {
         self.files.open(&self.path(digest)).is_ok()
     }
 
-    /// Opens a blob of at most this many bytes, and checks its content.
+    /// Opens a blob of at most `max_bytes`, and verifies its digest.
     pub(crate) fn blob(&self, digest: &Digest, max_bytes: u64) -> Result<FileSlice, ImageError> {
         let path = self.path(digest);
         let failed = |error| ImageError::malformed(&self.name, format!("{path}: {error}"));
@@ -193,7 +193,8 @@ impl Layout {
                 found: actual.to_string(),
             });
         }
-        // `docker save` lists no digest of a compressed layer. Ours was made of the file as it is, and proves nothing.
+        // `docker save` has no digest for a compressed layer, so ours was computed from this same file. Decompress it
+        // to detect damage.
         if self.docker_blob_paths.contains_key(digest)
             && slice.compression().map_err(failed)?.is_some()
         {
@@ -240,7 +241,7 @@ impl Layout {
         Ok(())
     }
 
-    /// Makes manifests for the images of `docker save`.
+    /// Generates manifests for the images in a `docker save` archive.
     fn read_docker(&mut self, list: &FileSlice) -> Result<(), ImageError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "PascalCase")]

@@ -1,10 +1,9 @@
-//! Container images: the suite of a Kubernetes release, and the images that its specs use.
+//! Extracts a Kubernetes release's test suite from its container image, and mirrors the images that its specs use.
 //!
 //! This crate writes only inside the directories that it is given.
 //!
-//! No container runtime is needed. Images come from a registry, from an archive, or from a folder, and
-//! everything that is read is checked against its digest first. A function either leaves a whole result or
-//! nothing: what a killed process leaves is removed by the next one.
+//! No container runtime is needed. Images come from a registry, an archive, or a directory, and all content is verified
+//! against its digest. Results are written atomically, and the next process removes a killed one's temporary files.
 
 mod cache;
 mod compat;

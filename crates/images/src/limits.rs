@@ -1,5 +1,5 @@
-//! How much of an image is accepted, because a few kilobytes can unpack to terabytes. Real images stay far below
-//! all of these: `e2e.test` has about 200 MB, and the layers above it have a handful of files.
+//! Size limits for images, against decompression bombs. Real images stay far below all of them: `e2e.test` has about
+//! 200 MB, and the layers above it have a handful of files.
 
 /// Bytes of a manifest, an index, a configuration, or a file with logins or certificates. Registries accept no
 /// larger manifests.
@@ -8,7 +8,7 @@ pub(crate) const MAX_JSON_BYTES: u64 = 4 << 20;
 /// Bytes of all manifests of an image, and of all configurations in an archive of `docker save`.
 pub(crate) const MAX_TOTAL_JSON_BYTES: u64 = 16 << 20;
 
-/// Images, and names of images, in an archive or folder.
+/// Images, and names of images, in an archive or directory.
 pub(crate) const MAX_IMAGES: usize = 10_000;
 
 /// Manifests of one image: one for each platform, and its attestations.
@@ -26,16 +26,16 @@ pub(crate) const MAX_ARCHIVE_BYTES: u64 = 128 << 30;
 /// Bytes of the layers that are searched for a suite: as they are stored, and again after decompression.
 pub(crate) const MAX_SUITE_LAYER_BYTES: u64 = 4 << 30;
 
-/// Bytes of a file in these layers.
+/// Bytes of one file in a layer that is searched for a suite.
 pub(crate) const MAX_FILE_BYTES: u64 = 1 << 30;
 
-/// Decompressed bytes for each compressed byte, beyond [`RATIO_EXEMPT_BYTES`]. Programs reach about 5.
+/// Decompressed bytes per compressed byte, beyond [`RATIO_EXEMPT_BYTES`]. Binaries reach about 5.
 pub(crate) const MAX_COMPRESSION_RATIO: u64 = 20;
 
 /// Decompressed bytes that are accepted at any ratio.
 pub(crate) const RATIO_EXEMPT_BYTES: u64 = 1 << 30;
 
-/// Entries of an archive, or of all layers that are searched, with the folders that they imply.
+/// Entries of an archive, or of all searched layers, including implied directories.
 pub(crate) const MAX_ENTRIES: u64 = 250_000;
 
 /// Bytes of the names, link targets, and extended headers of all entries.

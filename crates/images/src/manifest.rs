@@ -1,4 +1,4 @@
-//! Manifests: what an image consists of, and for which machines.
+//! Parses OCI and Docker image manifests, indexes, digests, and platforms.
 
 use std::collections::BTreeMap;
 use std::{fmt, io};
@@ -16,7 +16,7 @@ use crate::unpack::limit_exceeded;
 #[serde(try_from = "String")]
 pub(crate) struct Digest(String);
 
-/// Something that a manifest refers to.
+/// An OCI descriptor: a reference to a blob or another manifest.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Descriptor {
@@ -27,11 +27,11 @@ pub(crate) struct Descriptor {
     pub(crate) platform: Option<Platform>,
     #[serde(default)]
     pub(crate) annotations: BTreeMap<String, String>,
-    /// Other places that have it.
+    /// External download locations.
     urls: Option<Vec<String>>,
 }
 
-/// What an image runs on.
+/// The OS and CPU architecture of an image.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub(crate) struct Platform {
     pub(crate) os: String,
@@ -48,7 +48,6 @@ pub(crate) struct Manifest {
     pub(crate) content: ManifestContent,
 }
 
-/// What a manifest lists.
 #[derive(Clone, Debug)]
 pub(crate) enum ManifestContent {
     /// An image for one platform. The lowest layer is the first.
@@ -57,7 +56,7 @@ pub(crate) enum ManifestContent {
     Index(Vec<Descriptor>),
 }
 
-/// The kinds of manifests that can be read.
+/// The supported manifest media types.
 pub(crate) const OCI_INDEX: &str = "application/vnd.oci.image.index.v1+json";
 pub(crate) const OCI_IMAGE: &str = "application/vnd.oci.image.manifest.v1+json";
 pub(crate) const DOCKER_INDEX: &str = "application/vnd.docker.distribution.manifest.list.v2+json";
@@ -133,14 +132,14 @@ impl Platform {
         Self { os: "linux".to_owned(), architecture: architecture.to_owned(), variant: None }
     }
 
-    /// Whether an image for this platform runs on `required`. If `required` names no variant, any variant fits.
+    /// Whether an image for this platform runs on `required`. If `required` has no variant, any variant fits.
     pub(crate) fn is_compatible_with(&self, required: &Self) -> bool {
         self.os == required.os
             && self.architecture == required.architecture
             && (required.variant.is_none() || required.variant == self.variant)
     }
 
-    /// Signatures and build records are listed like images, for an unknown platform.
+    /// Returns false for the placeholder platform `unknown`, under which an index lists signatures and build records.
     pub(crate) fn is_known(&self) -> bool {
         self.os != "unknown"
     }
@@ -156,7 +155,7 @@ impl fmt::Display for Platform {
 // === impl Manifest ===
 
 impl Manifest {
-    /// Reads a manifest. `name` names it in errors.
+    /// Parses a manifest. `name` identifies it in errors.
     pub(crate) fn parse(name: &str, bytes: Bytes) -> Result<Self, ImageError> {
         #[derive(Deserialize)]
         #[serde(rename_all = "camelCase")]
@@ -209,7 +208,7 @@ impl ManifestContent {
     }
 }
 
-/// The image for a platform out of several. `image` names them in errors.
+/// Selects the index entry for a platform. `image` is used in errors.
 pub(crate) fn select_platform<'a>(
     image: &str,
     images: &'a [Descriptor],

@@ -1,4 +1,4 @@
-//! Copying images to another registry, to a folder, or to an archive, and back.
+//! Copies container images between registries, directories, and archives.
 
 mod copy;
 mod layout_writer;
@@ -21,53 +21,53 @@ use sources::ImageSources;
 pub use target::MirrorTarget;
 use target::MirrorWriter;
 
-/// What to copy, and where to.
+/// The images to copy, with their source and destination.
 #[derive(Debug)]
 pub struct Mirroring<'a> {
     /// The images, by the names that the suite has for them.
     pub images: &'a [String],
-    /// A folder or archive that has them. Without one, they come from their registries.
+    /// A directory or archive to copy from. By default, images come from their registries.
     pub from: Option<&'a Path>,
-    /// Where the images go.
+    /// The destination.
     pub to: &'a MirrorTarget,
-    /// Only images for these platforms, such as `linux/amd64`. Without any, for all.
+    /// The platforms to copy, such as `linux/amd64`. Empty means all.
     pub platforms: &'a [String],
-    /// A folder for blobs on their way between registries.
+    /// A directory for temporary copies of blobs.
     pub cache: &'a Path,
 }
 
-/// What happens while images are copied.
+/// A progress event while images are copied.
 #[derive(Debug)]
 pub enum MirrorEvent<'a> {
-    /// An image begins.
+    /// Copying an image has started.
     Begun {
         /// The image.
         image: &'a str,
     },
-    /// Some of it was copied.
+    /// Part of an image was copied.
     Copying {
         /// The image.
         image: &'a str,
-        /// Bytes that are there.
+        /// Bytes copied so far.
         done: u64,
-        /// Bytes of all its platforms.
+        /// Total bytes, across the image's platforms.
         total: u64,
     },
-    /// It is there, or it failed.
+    /// Copying an image has succeeded or failed.
     Ended {
         /// The result.
         mirrored: &'a MirrorOutcome,
     },
 }
 
-/// An image that was copied, or was not.
+/// The result of copying one image.
 #[derive(Debug)]
 pub struct MirrorOutcome {
     /// The image.
     pub image: String,
     /// Its name in the mirror.
     pub to: String,
-    /// How many bytes were sent. What was there already was not sent again.
+    /// The number of bytes sent. Blobs that the mirror already had are not sent.
     pub result: Result<u64, ImageError>,
 }
 
@@ -80,10 +80,10 @@ pub struct PlannedCopy {
     pub to: String,
 }
 
-/// Where each image would go.
+/// Computes each image's name in the mirror.
 ///
 /// # Errors
-/// When one is no name of an image, or when two different ones would get the same name.
+/// If an image reference is invalid, or two different images would get the same name.
 pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, ImageError> {
     let mut taken: BTreeMap<String, &String> = BTreeMap::new();
     let mut planned = Vec::new();
@@ -104,11 +104,11 @@ pub fn plan(images: &[String], to: &MirrorTarget) -> Result<Vec<PlannedCopy>, Im
     Ok(planned)
 }
 
-/// Copies images. One that fails does not stop the others, unless the place for all of them cannot be reached.
-/// What is there already is not sent again, so the same call goes on where an earlier one stopped.
+/// Copies images. One failure does not stop the others, unless the destination is unreachable. Existing blobs are
+/// skipped, so repeating the call resumes an interrupted copy.
 ///
 /// # Errors
-/// When nothing can be copied at all: a wrong name, or a place that cannot be read or written.
+/// If nothing can be copied: a name is invalid, or the source or destination is unusable.
 pub async fn mirror(
     request: &Mirroring<'_>,
     on_event: impl Fn(MirrorEvent<'_>) + Send + Sync,
@@ -202,7 +202,7 @@ async fn copy_all(
                 .await
         };
         let result = copy_one.await;
-        // Nobody wants to wait for it once more for each image.
+        // Stop now, rather than wait for the same timeout for every image.
         if matches!(&result, Err(ImageError::Unreachable { registry, .. }) if request.to.is_in_registry(registry))
         {
             return result.map(|_| outcomes);
@@ -215,7 +215,7 @@ async fn copy_all(
     Ok(outcomes)
 }
 
-/// The images in a folder or archive, by name.
+/// The names of the images in a directory or archive.
 ///
 /// # Errors
 /// When it cannot be read.
@@ -227,7 +227,7 @@ pub fn images_in(path: &Path, cache: &Path) -> Result<Vec<String>, ImageError> {
     Ok(names.filter(|name| seen.insert(name.clone())).collect())
 }
 
-/// The folder in which an archive grows.
+/// The directory in which an archive is assembled.
 fn staging_dir(archive: &Path) -> PathBuf {
     let mut name = archive.as_os_str().to_owned();
     name.push(".partial");

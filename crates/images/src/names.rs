@@ -1,4 +1,4 @@
-//! Names of images: how they are read, and where a mirror has them.
+//! Parses image references, and maps them to their names in a mirror.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -21,7 +21,8 @@ pub fn conformance_image_name(registry: &str, tag: &str) -> String {
     format!("{registry}/conformance:{tag}")
 }
 
-/// The tag of an image, if that is the conformance image of a release, also as `conformance-amd64` on such a machine.
+/// The tag, if `name` is a release's conformance image. Also accepts a suffix for this host's architecture, as in
+/// `conformance-amd64`.
 #[must_use]
 pub fn suite_tag(name: &str) -> Option<&str> {
     let tagged = name.split('@').next()?.rsplit('/').next()?;
@@ -31,7 +32,6 @@ pub fn suite_tag(name: &str) -> Option<&str> {
     release_from_tag(tag).filter(|tag| tag.release.minor.minor >= FIRST_SUITE_MINOR).map(|_| tag)
 }
 
-/// Reads the name of an image.
 pub(crate) fn parse_image(text: &str) -> Result<Reference, ImageError> {
     let invalid = || ImageError::Name(text.to_owned());
     // The parser does not know IPv6 addresses.
@@ -49,7 +49,7 @@ pub(crate) fn parse_image(text: &str) -> Result<Reference, ImageError> {
     Reference::try_from(text).map_err(|_| invalid())
 }
 
-/// Reads a registry, with or without a path behind its host.
+/// Validates a registry host with an optional path.
 pub(crate) fn parse_registry(text: &str) -> Result<String, ImageError> {
     let invalid = |hint: String| ImageError::Place { text: text.to_owned(), hint };
     let trimmed = text.trim_end_matches('/');
@@ -71,7 +71,8 @@ pub(crate) fn parse_registry(text: &str) -> Result<String, ImageError> {
     }
 }
 
-/// The name of an image in a mirror. A conformance image goes to the top, where suites are looked for.
+/// The name of an image in a mirror. A conformance image goes directly under the mirror's root, where suites are looked
+/// up.
 pub(crate) fn name_in_mirror(image: &Reference, mirror: &str) -> Reference {
     let path = if suite_tag(&image.whole()).is_some() { "conformance" } else { image.repository() };
     let full_path = format!("{mirror}/{path}");
@@ -88,7 +89,7 @@ pub(crate) fn name_in_mirror(image: &Reference, mirror: &str) -> Reference {
     }
 }
 
-/// Whether the suite expects an image to be missing or private. Its specs would fail with a copy.
+/// Whether the suite expects an image to be missing or private. Mirroring such an image would make specs fail.
 #[must_use]
 pub fn must_not_be_mirrored(image: &str) -> bool {
     UNMIRRORED_REGISTRIES
@@ -96,7 +97,7 @@ pub fn must_not_be_mirrored(image: &str) -> bool {
         .any(|registry| image.strip_prefix(registry).is_some_and(|rest| rest.starts_with('/')))
 }
 
-/// The place of an image in a mirror, without its tag: the host is replaced, and the path stays.
+/// Replaces the host of `original` with `mirror`, and keeps the path.
 fn mirrored(original: &str, mirror: &str) -> String {
     match original.split_once('/') {
         Some((_, path)) => format!("{mirror}/{path}"),
@@ -104,7 +105,7 @@ fn mirrored(original: &str, mirror: &str) -> String {
     }
 }
 
-/// The registries that must stay as they are: nothing is there, or only for those who may log in.
+/// Registries that specs expect to be nonexistent or to require authentication.
 const UNMIRRORED_REGISTRIES: [&str; 3] = [
     "gcr.io/authenticated-image-pulling",
     "gcr.io/k8s-authenticated-test",
@@ -147,7 +148,7 @@ pub fn usual_repo_list() -> String {
 pub fn in_repo_list(image: &str, list: &BTreeMap<String, String>) -> String {
     let matches = REGISTRIES.iter().filter_map(|(key, original)| {
         let rest = image.strip_prefix(original)?.strip_prefix('/')?;
-        // Two keys stand for the same registry.
+        // Both keys stand for registry.k8s.io: `gcEtcdRegistry` applies to etcd, and `gcRegistry` to all other images.
         let excluded_key = if rest.starts_with("etcd:") { "gcRegistry" } else { "gcEtcdRegistry" };
         (*key != excluded_key).then_some((key, rest))
     });

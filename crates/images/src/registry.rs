@@ -1,4 +1,4 @@
-//! Talking to a registry.
+//! A client for OCI container registries.
 
 mod access;
 mod download;
@@ -31,17 +31,17 @@ use session::{Scope, Session};
 /// How long a registry may be silent.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// The shortest pause that the user is told of.
+/// Retry delays of at least this length are logged.
 const LONG_PAUSE: Duration = Duration::from_secs(5);
 
-/// How many tags are asked for at once, and how often.
+/// The page size and the page limit for listing tags.
 const TAGS_PER_PAGE: usize = 1000;
 const MAX_TAG_PAGES: usize = 20;
 
-/// The size of a list of tags. Some registries send all of them at once, with their manifests.
+/// Some registries send all tags in one response, with their manifests.
 const MAX_TAG_LIST_BYTES: u64 = 16 << 20;
 
-/// A registry, with the login that this user has.
+/// A connection to a registry, with the user's credentials.
 pub(crate) struct Registry {
     session: Session,
 }
@@ -55,7 +55,7 @@ impl Registry {
         let registry = Self { session: Session::new(access, image.registry())? };
         let connected = registry.with_retries(|| registry.session.base_url()).await.map(drop);
         connected.map_err(|failure| registry.to_image_error(image, failure))?;
-        // Here, a helper program has more time than a request has.
+        // Load the credentials now, because a credential helper may take longer than a request's timeout.
         registry.session.logins().await;
         Ok(registry)
     }
@@ -90,7 +90,7 @@ impl Registry {
         Manifest::parse(&image.whole(), bytes).map(Some)
     }
 
-    /// The tags of an image. Without any, the registry does not have it.
+    /// Lists an image's tags. Empty if the registry does not have the repository.
     pub(crate) async fn tags(&self, image: &Reference) -> Result<Vec<String>, ImageError> {
         #[derive(Deserialize)]
         struct Page {
@@ -143,7 +143,7 @@ impl Registry {
         match self.with_retries(|| self.session.send(Method::HEAD, &path, scope, &plain)).await {
             Ok(_) => Ok(true),
             Err(failure) => match failure.kind {
-                // The answer to HEAD has no text. If it is a refusal, that of the next request says why.
+                // A HEAD response has no body. If access is denied, the next request will report why.
                 FailureKind::NotFound
                 | FailureKind::Refused
                 | FailureKind::Blocked
@@ -153,7 +153,7 @@ impl Registry {
         }
     }
 
-    /// Asks until there is an answer, or asking again does not help.
+    /// Retries `call` until it succeeds, or further retries are pointless.
     async fn with_retries<T, F>(&self, call: impl Fn() -> F) -> Result<T, RegistryFailure>
     where
         F: Future<Output = Result<T, RegistryFailure>>,
@@ -174,7 +174,7 @@ impl Registry {
         }
     }
 
-    /// Waits for the next try, or gives the fault back if there is none.
+    /// Sleeps until the next retry, or returns `failure` if none is left.
     async fn back_off(
         &self,
         tries: &mut RetryState,
@@ -189,7 +189,7 @@ impl Registry {
         Ok(())
     }
 
-    /// `None` says that there is no such thing.
+    /// Maps a 404 to `None`.
     fn none_if_not_found<T>(
         &self,
         image: &Reference,

@@ -1,4 +1,4 @@
-//! Releases of Kubernetes.
+//! Matches image tags to Kubernetes releases.
 
 use std::cmp::Reverse;
 
@@ -11,8 +11,8 @@ pub(crate) fn release_from_tag(tag: &str) -> Option<Release> {
     Release::exact(&release_of(&tag.replace('_', "+")).filter(|_| is_tag)?)
 }
 
-/// The candidate with the wanted tag. Without one, a vendor's build stands in for its release: the one with the
-/// highest numbers. Of equal tags, the last one counts.
+/// Chooses the candidate with the `requested` tag, or else the highest-numbered vendor build of that release. Among
+/// equal tags, the last wins.
 pub(crate) fn choose_tag<'a, T>(
     requested: &str,
     candidates: impl Iterator<Item = (&'a str, T)>,
@@ -27,8 +27,8 @@ pub(crate) fn choose_tag<'a, T>(
     fitting.max_by_key(|(tag, _)| (*tag == requested, numbers(tag)))
 }
 
-/// The tags that come nearest to a release, the best first: those of its minor release, then those of its
-/// neighbours.
+/// Returns up to `limit` releases among `tags`, closest to `requested` first: the same minor release, then adjacent
+/// ones.
 pub(crate) fn nearest_releases(requested: Release, tags: &[String], limit: usize) -> Vec<Release> {
     let mut available: Vec<Release> = tags.iter().filter_map(|tag| release_from_tag(tag)).collect();
     available.sort_by_key(|available| {

@@ -1,7 +1,7 @@
-//! A folder for what is not whole yet.
+//! A temporary directory for incomplete files.
 //!
-//! It is locked while its process lives, so the next process can tell what a killed one has left, and removes
-//! it.
+//! The directory is locked while its process lives, so the next process can recognise and delete those of killed
+//! processes.
 
 use std::fs::{self, File};
 use std::io;
@@ -11,10 +11,10 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use crate::error::ImageError;
 
-/// How the names of these folders begin.
+/// The name prefix of scratch directories.
 const PREFIX: &str = ".unfinished-";
 
-/// A folder that is removed when this is dropped.
+/// A directory that is deleted on drop.
 #[derive(Debug)]
 pub struct LockedTempDir {
     dir: PathBuf,
@@ -22,10 +22,10 @@ pub struct LockedTempDir {
 }
 
 impl LockedTempDir {
-    /// Makes a folder within another one, and removes those of dead processes there.
+    /// Creates a scratch directory in `parent`, and deletes any that dead processes left there.
     ///
     /// # Errors
-    /// When it cannot be made.
+    /// If it cannot be created.
     pub fn new(parent: &Path) -> Result<Self, ImageError> {
         fs::create_dir_all(parent)
             .and_then(|()| remove_abandoned_dirs(parent))
@@ -37,7 +37,7 @@ impl LockedTempDir {
         }
     }
 
-    /// `None` if the name is taken, or if another process removed the folder before it was locked.
+    /// `None` if the name is taken, or if another process deleted the directory before it was locked.
     fn try_create(parent: &Path) -> io::Result<Option<Self>> {
         static NEXT: AtomicU32 = AtomicU32::new(0);
         let number = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -50,14 +50,14 @@ impl LockedTempDir {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
-        // Some network drives have no locks for folders. Then nobody removes it either.
+        // Some network file systems cannot lock directories. Other processes then cannot lock and delete it either.
         let _ = lock.lock();
         let still_exists = fs::metadata(&dir)
             .is_ok_and(|current| lock.metadata().is_ok_and(|locked| current.ino() == locked.ino()));
         Ok(still_exists.then_some(Self { dir, _lock: lock }))
     }
 
-    /// The path of the folder.
+    /// The path of the directory.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.dir
@@ -72,14 +72,14 @@ impl Drop for LockedTempDir {
     }
 }
 
-/// Removes the folders of dead processes.
+/// Deletes the scratch directories of dead processes.
 fn remove_abandoned_dirs(parent: &Path) -> io::Result<()> {
     for entry in fs::read_dir(parent)? {
         let entry = entry?;
         if !entry.file_name().to_string_lossy().starts_with(PREFIX) {
             continue;
         }
-        // Whatever fails here is another process that does the same.
+        // Ignore errors, which come from another process deleting the same directory.
         if let Ok(lock) = File::open(entry.path())
             && lock.try_lock().is_ok()
         {

@@ -1,4 +1,4 @@
-//! Where images are: in a registry, an archive, or a folder.
+//! Parses the source of a suite: a registry, an archive, or a directory.
 
 use std::path::{Path, PathBuf};
 
@@ -11,15 +11,14 @@ pub enum SuiteSource {
     /// A registry, such as `registry.k8s.io` or `localhost:5000/k8s`, that has the image
     /// `conformance:vX.Y.Z`.
     Registry(String),
-    /// An archive with that image: of `docker save`, or an OCI layout. It can be compressed by gzip or zstd.
+    /// An archive with the conformance image, in `docker save` or OCI format. It may be compressed with gzip or zstd.
     Archive(PathBuf),
-    /// A folder with an OCI layout, or with the programs `e2e.test` and `kubectl` themselves.
+    /// A directory with an OCI layout, or with the `e2e.test` and `kubectl` binaries.
     Directory(PathBuf),
 }
 
 impl SuiteSource {
-    /// Reads what a user wrote: a path if it begins with `/`, `./`, or `../`, or if it exists, and else a
-    /// registry.
+    /// Parses user input as a path if it exists or starts with `/`, `./`, or `../`, and otherwise as a registry.
     ///
     /// # Errors
     /// When it is neither.

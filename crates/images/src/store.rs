@@ -1,4 +1,4 @@
-//! Reading images, wherever they are.
+//! Reads an image's manifests and blobs from a registry or a local layout.
 
 use std::fs::{self, File};
 use std::path::Path;
@@ -15,7 +15,7 @@ use crate::registry::Registry;
 pub(crate) enum Image<'a> {
     /// In a registry, by its name there.
     Remote(&'a Registry, Reference),
-    /// In a folder or an archive.
+    /// In a directory or an archive.
     Local(&'a Layout),
 }
 
@@ -43,7 +43,7 @@ impl Image<'_> {
         }
     }
 
-    /// Whether one of the image's blobs is there.
+    /// Whether the source has a blob.
     pub(crate) async fn has_blob(&self, blob: &Descriptor) -> Result<bool, ImageError> {
         match self {
             Self::Remote(registry, image) => registry.can_pull_blob(image, &blob.digest).await,
@@ -51,8 +51,8 @@ impl Image<'_> {
         }
     }
 
-    /// Reads one of the image's blobs, and checks it. One from a registry is written to a file in `scratch`. `told` gets
-    /// the number of bytes that have arrived.
+    /// Opens and verifies a blob. A remote one is downloaded to `scratch`, and `on_bytes` receives the number of bytes
+    /// downloaded.
     pub(crate) async fn blob(
         &self,
         blob: &Descriptor,

@@ -1,4 +1,4 @@
-//! The suite of a release, taken out of the conformance image.
+//! Fetches a Kubernetes release's `e2e.test` and `kubectl` from its conformance image, with caching.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -21,13 +21,13 @@ use crate::scratch::LockedTempDir;
 use crate::source::SuiteSource;
 use crate::store::Image;
 
-/// How many releases are named instead of one that does not exist.
+/// How many releases to suggest if the requested one does not exist.
 const MAX_SUGGESTED_RELEASES: usize = 3;
 
 /// Gets the suite of a release, such as v1.36.2, for this machine. If no image has that tag, a vendor's build of the
 /// release is taken, such as v1.36.2-acme.1.
 ///
-/// It is kept below `cache`. Once the image with the given tag is there, no network is used.
+/// The binaries are cached in `cache`. Once the given tag is cached, no network is used.
 ///
 /// # Errors
 /// When there is no such image, it cannot be read, or the disk fails. Then nothing is left behind.
@@ -101,7 +101,7 @@ pub async fn suite_with(
     Ok(suite_files_in(&dir, name, false))
 }
 
-/// The newest patch of the release that a cluster serves, if the source has no suite of exactly its version.
+/// If the source has no suite of the cluster's exact version, returns its newest patch of the same minor release.
 ///
 /// # Errors
 /// When the source cannot be read.
@@ -149,11 +149,10 @@ pub async fn fallback_patch_release(
         .max())
 }
 
-/// The name of the conformance image with a tag in a source. A folder with binaries has none, so the official image
-/// stands in.
+/// The name of the conformance image with `tag` in a source. For a directory of binaries, returns the official image.
 ///
 /// # Errors
-/// When an archive or a folder cannot be read, or lacks the image.
+/// If an archive or directory cannot be read, or lacks the image.
 pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<String, ImageError> {
     match source {
         SuiteSource::Registry(registry) => Ok(names::conformance_image_name(registry, tag)),
@@ -167,7 +166,7 @@ pub fn suite_image(source: &SuiteSource, tag: &str, cache: &Path) -> Result<Stri
     }
 }
 
-/// The source's folder, if that has the binaries themselves.
+/// The source's directory, if it contains the binaries rather than an image.
 #[must_use]
 pub fn binaries_dir(source: &SuiteSource) -> Option<&Path> {
     match source {
@@ -176,7 +175,7 @@ pub fn binaries_dir(source: &SuiteSource) -> Option<&Path> {
     }
 }
 
-/// The programs that a user put into a folder. They are used where they are.
+/// Uses the binaries in a user's directory without copying them.
 fn use_in_place(dir: &Path) -> Result<SuiteFiles, ImageError> {
     let dir = fs::canonicalize(dir).map_err(ImageError::read(dir))?;
     let suite = dir.join(E2E_TEST);
@@ -188,7 +187,7 @@ fn use_in_place(dir: &Path) -> Result<SuiteFiles, ImageError> {
     Ok(suite_files_in(&dir, dir.display().to_string(), true))
 }
 
-/// The name of the image, and what it is known by in the cache. A file that changes is another one.
+/// Returns the image's name and cache key. A local source's key changes with its size and modification time.
 fn name_and_cache_key(source: &SuiteSource, tag: &str) -> Result<(String, String), ImageError> {
     let path = match source {
         SuiteSource::Registry(registry) => {
@@ -203,13 +202,13 @@ fn name_and_cache_key(source: &SuiteSource, tag: &str) -> Result<(String, String
         Ok(file) => {
             format!("{} {} {}.{}", index.display(), file.len(), file.mtime(), file.mtime_nsec())
         }
-        // What is wrong with the folder is told when it is opened.
+        // Opening the directory reports the error later.
         Err(_) => index.display().to_string(),
     };
     Ok((path.display().to_string(), format!("{key} {tag}")))
 }
 
-/// Why a registry does not have the image of a release.
+/// The error for a release that the registry lacks, with the nearest ones as a hint.
 fn missing_release_error(name: &str, requested: Release, tags: &[String]) -> ImageError {
     let nearest: Vec<String> = nearest_releases(requested, tags, MAX_SUGGESTED_RELEASES)
         .iter()
@@ -223,7 +222,7 @@ fn missing_release_error(name: &str, requested: Release, tags: &[String]) -> Ima
     ImageError::Missing { image: name.to_owned(), others }
 }
 
-/// The manifest of an image for this machine.
+/// Resolves an index to the manifest for this host's platform.
 async fn host_manifest(
     image: &Image<'_>,
     name: &str,

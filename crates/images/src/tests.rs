@@ -1,4 +1,4 @@
-//! Images out of registries, archives, and folders.
+//! Tests with images from registries, archives, and directories.
 
 mod build;
 mod limits;

@@ -10,7 +10,7 @@ use crate::limits::{
     MAX_COMPRESSION_RATIO, MAX_ENTRIES, MAX_PATH_BYTES, MAX_TOTAL_NAME_BYTES, RATIO_EXEMPT_BYTES,
 };
 
-/// What a header with a long name has anyway, with the padding before it.
+/// The normal size of a tar header with a long name, including the padding before it.
 const BASE_HEADER_BYTES: u64 = 2 << 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,10 +19,9 @@ pub(crate) enum Compression {
     Zstd,
 }
 
-/// What has been read of an archive, or of all layers of an image.
+/// Counts the bytes and entries read from an archive, or from all layers of an image.
 #[derive(Clone, Debug)]
 pub(crate) struct UnpackBudget {
-    /// How many bytes may come out.
     max_unpacked: u64,
     packed: u64,
     unpacked: u64,
@@ -30,10 +29,12 @@ pub(crate) struct UnpackBudget {
     name_bytes: u64,
 }
 
-/// Decompresses, and fails when too much comes out.
+/// Fails once the output exceeds the size or ratio limit.
 struct LimitedDecompressor<'a> {
     content: Box<dyn Read + 'a>,
+    /// The compressed bytes that are not yet included in `totals`.
     packed: &'a Cell<u64>,
+    /// The compressed and the decompressed bytes so far.
     totals: &'a Cell<(u64, u64)>,
     max_unpacked: u64,
 }
@@ -43,7 +44,7 @@ pub(crate) fn limit_exceeded(expected: impl std::fmt::Display) -> io::Error {
     io::Error::new(io::ErrorKind::FileTooLarge, format!("expected {expected}, got more"))
 }
 
-/// What the first bytes of a file say. Names and media types are not always right.
+/// Detects compression from magic bytes. File names and media types are not always right.
 pub(crate) fn detect_compression(start: &[u8]) -> Option<Compression> {
     match start {
         [0x1f, 0x8b, ..] => Some(Compression::Gzip),
@@ -63,12 +64,12 @@ impl Compression {
 }
 
 impl UnpackBudget {
-    /// Nothing has been read yet, and `max_unpacked` bytes may come out.
+    /// Allows `max_unpacked` decompressed bytes.
     pub(crate) fn new(max_unpacked: u64) -> Self {
         Self { max_unpacked, packed: 0, unpacked: 0, entries: 0, name_bytes: 0 }
     }
 
-    /// Lets a function read the content of a file that may be compressed.
+    /// Calls `read` with the content of `file`, decompressed if necessary.
     pub(crate) fn unpack<T>(
         &mut self,
         file: impl Read,
@@ -95,7 +96,7 @@ impl UnpackBudget {
         result
     }
 
-    /// Counts an entry, and the bytes that are kept of it.
+    /// Counts one entry whose name and link target take `bytes`.
     pub(crate) fn count_name(&mut self, bytes: usize) -> io::Result<()> {
         self.entries += 1;
         self.name_bytes += bytes as u64;

@@ -5,14 +5,14 @@ use multibeam_text::{count, size};
 
 use crate::text::visible;
 
-/// A whole text as it was written, such as a failure message.
+/// A preformatted block with the full text, such as a failure message.
 #[must_use]
 pub fn code(caption: &str, text: &str) -> Markup {
     block(caption, &html! { (visible(text)) })
 }
 
-/// A log of which at most `max_bytes` bytes are shown, more of its end than of its beginning. `full_log_hint` says where
-/// all of it is: `"all of it is in v1.36/e2e.log, from line 120"`.
+/// A log block that shows at most `max_bytes`, favouring the end over the start. `full_log_hint` says where the full
+/// log is: `"all of it is in v1.36/e2e.log, from line 120"`.
 #[must_use]
 pub fn log(caption: &str, text: &str, max_bytes: usize, full_log_hint: &str) -> Markup {
     let Some((from, to)) = omitted_range(text, max_bytes) else {
@@ -41,8 +41,7 @@ fn block(caption: &str, text: &Markup) -> Markup {
     }
 }
 
-/// The part of a text that is left out so that the rest has `max_bytes` bytes. It is whole lines, unless a single
-/// line is too long.
+/// The byte range to omit so that at most `max_bytes` remain. It covers whole lines, unless a single line is too long.
 fn omitted_range(text: &str, max_bytes: usize) -> Option<(usize, usize)> {
     if text.len() <= max_bytes {
         return None;

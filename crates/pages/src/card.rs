@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use crate::state::State;
 use crate::text::visible;
 
-/// One thing of a list, such as a group of failures. Links lead to `#id`.
+/// A card for one list item, such as a group of failures. Its anchor is `#id`.
 #[must_use]
 pub fn card(id: &str, state: State, heading: &str, content: &Markup) -> Markup {
     html! {
@@ -16,7 +16,7 @@ pub fn card(id: &str, state: State, heading: &str, content: &Markup) -> Markup {
     }
 }
 
-/// Names with their values: `facts(&[("Fails in", html! { "calico" })])`. Those without a value are left out.
+/// A list of names and values: `facts(&[("Fails in", html! { "calico" })])`. Entries with an empty value are omitted.
 #[must_use]
 pub fn facts(facts: &[(&str, Markup)]) -> Markup {
     html! {

@@ -1,4 +1,4 @@
-//! Numbers, and small charts of them. What a chart shows also stands there as text.
+//! Key figures and small charts. Every chart has a text equivalent.
 
 use std::fmt::Write as _;
 
@@ -12,13 +12,13 @@ use crate::text::visible;
 pub struct Figure<'a> {
     /// The number, with its unit.
     pub value: String,
-    /// What it counts.
+    /// The label.
     pub name: &'a str,
-    /// Its colour, if it is good or bad news.
+    /// The state that colours the number, if any.
     pub state: Option<State>,
 }
 
-/// The numbers that a reader wants first.
+/// A row of key figures.
 #[must_use]
 pub fn figures(figures: &[Figure<'_>]) -> Markup {
     html! {
@@ -33,7 +33,7 @@ pub fn figures(figures: &[Figure<'_>]) -> Markup {
     }
 }
 
-/// How something is divided: `shares(&[(State::Passed, 412), (State::Failed, 3)])`.
+/// A stacked bar with a legend: `shares(&[(State::Passed, 412), (State::Failed, 3)])`.
 #[must_use]
 pub fn shares(parts: &[(State, usize)]) -> Markup {
     let parts: Vec<_> = parts.iter().filter(|(_, count)| *count > 0).collect();
@@ -52,7 +52,7 @@ pub fn shares(parts: &[(State, usize)]) -> Markup {
     }
 }
 
-/// A bar beside a number, as long as `part` is of `total`.
+/// An inline bar whose length is the fraction `part / total`.
 #[must_use]
 pub fn bar(state: State, part: usize, total: usize) -> Markup {
     html! {
@@ -64,7 +64,7 @@ fn percent(part: usize, total: usize) -> String {
     format!("{:.2}%", 100.0 * part as f64 / total.max(1) as f64)
 }
 
-/// A line through values, oldest first, with gaps where there is none. `label` says in words what it shows:
+/// A small line chart of `values`, oldest first, with gaps for missing values. `label` is its text alternative:
 /// `"took 12s to 40s in 9 runs"`.
 #[must_use]
 pub fn sparkline(label: &str, values: &[Option<f64>]) -> Markup {
@@ -81,7 +81,7 @@ pub fn sparkline(label: &str, values: &[Option<f64>]) -> Markup {
         let y = HEIGHT - (value / highest).clamp(0.0, 1.0) * HEIGHT;
         let _ = write!(path, "{command}{index} {y:.1}");
         if command == 'M' {
-            // A value without neighbours is a dot.
+            // A zero-length segment makes an isolated value visible as a dot.
             path.push_str("h0");
         }
         command = 'L';

@@ -5,11 +5,11 @@ use maud::{Markup, html};
 /// The script that makes the input visible, and filters the rows.
 pub(crate) const SCRIPT: &str = include_str!("script/filter.js");
 
-/// An input that shows only the rows that contain all its words, and none after a `-`. `rows` is their CSS
-/// selector. The text is kept in the address as `?id=text`.
+/// A search input that shows only the rows containing all of its words. A word prefixed with `-` excludes rows. `rows`
+/// is a CSS selector. The query is kept in the URL as `?id=text`.
 ///
-/// All text of a row counts, or only that of its elements with the attribute `data-find`. An element with
-/// the attribute `data-group` is hidden when all rows in it are, and its value counts as text of each of them.
+/// A row's whole text is searched, or only its `data-find` elements if it has any. A `data-group` element is hidden
+/// when all of its rows are, and the attribute's value is searched as part of each row.
 #[must_use]
 pub fn filter(id: &str, label: &str, rows: &str) -> Markup {
     html! {

@@ -1,20 +1,20 @@
-//! The look of all HTML pages: one style sheet, and parts that every page is made of.
+//! The style sheet and components that all HTML reports and the web UI share.
 //!
-//! A [`Page`] becomes a single text, which works without other files, without a network, and without scripts.
-//! The parts are functions that return [`Markup`], and types that can stand in [`maud::html!`]:
+//! A [`Page`] renders to a single document that works without other files, a network, or scripts. Components are
+//! functions that return [`Markup`], or types that can be used in [`maud::html!`]:
 //!
-//! | part | for |
+//! | component | purpose |
 //! |---|---|
 //! | [`table()`], [`cell`] | rows with a caption, and a matrix of states |
-//! | [`State`], [`badge`], [`verdict`] | what became of something: a sign and a word |
-//! | [`card`], [`facts`], [`more`] | one thing with its details |
-//! | [`code`], [`log`] | messages and logs, cut where they are too long |
+//! | [`State`], [`badge`], [`verdict`] | an outcome, as a symbol and a label |
+//! | [`card`], [`facts`], [`more`] | one item with its details |
+//! | [`code`], [`log`] | messages and logs, truncated if too long |
 //! | [`figures`], [`shares`], [`bar`], [`sparkline`] | numbers |
 //! | [`filter`] | an input that shows only the rows that contain its words |
 //! | [`Timeline`] | what ran when, on which process |
 //!
-//! The scripts of the parts come into the page by themselves. Callers give text as it is: the parts escape it.
-//! In own markup, write [`visible`]`(text)` around text that others wrote.
+//! A page automatically includes the scripts of its components. Components escape the text that they are given. In
+//! custom markup, wrap untrusted text in [`visible`].
 //!
 //! This crate has no I/O and no clock. The same content gives the same bytes.
 

@@ -14,8 +14,8 @@ const STYLE: &str = concat!(
     include_str!("style/timeline.css")
 );
 
-/// The scripts of parts, and how markup begins that needs them. Text of others cannot contain that, because
-/// its quotes are escaped.
+/// For each component with a script: the opening tag that identifies the component, and the script. Untrusted text
+/// cannot match such a tag, because quotes in text are escaped.
 const SCRIPTS: [(&str, &str); 2] =
     [("<div class=\"filter\"", filter::SCRIPT), ("<div class=\"timeline\"", timeline::SCRIPT)];
 
@@ -63,19 +63,19 @@ impl Page {
         }
     }
 
-    /// A heading that is not the title.
+    /// Sets a heading that differs from the page title.
     pub fn heading(mut self, heading: &str) -> Self {
         self.heading = Some(visible(heading).into_owned());
         self
     }
 
-    /// What a reader has to know first, below the heading.
+    /// Sets the introduction, which is shown below the heading.
     pub fn introduction(mut self, introduction: Markup) -> Self {
         self.introduction = introduction;
         self
     }
 
-    /// A part of the page with a heading. The navigation has a link to it. Nothing is added without content.
+    /// Adds a section, with a link in the navigation. An empty section is skipped.
     pub fn section(mut self, id: &str, heading: &str, content: Markup) -> Self {
         if !content.0.is_empty() {
             let heading = visible(heading).into_owned();
@@ -96,7 +96,7 @@ impl Page {
         self
     }
 
-    /// Adds to the style sheet what only this page needs. The colours are variables, such as `var(--muted)`.
+    /// Adds page-specific CSS. Colours are available as variables, such as `var(--muted)`.
     pub fn style(mut self, css: &'static str) -> Self {
         self.style.push_str(css);
         self
@@ -108,7 +108,7 @@ impl Page {
         self
     }
 
-    /// The page as a text.
+    /// Renders the HTML document.
     #[must_use]
     pub fn render(self) -> String {
         let is_used = |tag: &str| self.sections.iter().any(|part| part.content.0.contains(tag));
@@ -165,7 +165,7 @@ impl Page {
     }
 }
 
-/// Adds links to other pages, by their names and addresses, to a finished page. It may be from a file.
+/// Inserts a menu of `(name, URL)` links into a rendered page, which may have been read from a file.
 #[must_use]
 pub fn with_menu(page: &str, links: &[(&str, String)]) -> String {
     let menu = html! {
@@ -176,7 +176,8 @@ pub fn with_menu(page: &str, links: &[(&str, String)]) -> String {
     page.replacen("<header>", &format!("<header>{}", menu.0), 1)
 }
 
-/// Allows nothing but this style and these scripts and, if it is served, requests to its server.
+/// Builds a policy that allows only the given style and scripts. A page that `is_served` may also send requests to its
+/// own server.
 fn content_security_policy(style: &str, scripts: &[&str], is_served: bool) -> String {
     let requests =
         if is_served { "connect-src 'self'; form-action 'self'" } else { "form-action 'none'" };

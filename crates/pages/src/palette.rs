@@ -20,7 +20,7 @@ const COLOURS: [Colour; 17] = [
     ("good-panel", "#edf7f0", "#1c2f23"),
     ("warn-panel", "#fcf1dc", "#38301c"),
     ("link-panel", "#e8f0fa", "#1e2c3f"),
-    // Areas of charts.
+    // Fill colours for charts.
     ("calm", "#6a9c80", "#5a9574"),
     ("plan", "#4a82c9", "#6a9fe0"),
     ("alone", "#c07a1c", "#d2943f"),

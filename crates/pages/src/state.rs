@@ -1,25 +1,25 @@
-//! What became of something. Colours only repeat what a sign and a word say.
+//! Outcomes and their badges. Colour is never the only cue: each state also has a symbol and a label.
 
 use maud::{Markup, Render, html};
 
 use crate::text::visible;
 
-/// What became of a spec, a target, or a run. In markup, `(State::Failed)` is a badge with its word.
+/// The outcome of a spec, target, or run. In markup, `(State::Failed)` renders a labelled badge.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum State {
-    /// As it should be.
+    /// Succeeded.
     Passed,
-    /// Not as it should be.
+    /// Did not succeed.
     Failed,
-    /// Sometimes this, sometimes that.
+    /// Sometimes passes and sometimes fails.
     Flaky,
     /// Left out on purpose.
     Skipped,
-    /// Not at its end yet.
+    /// Still in progress.
     Running,
-    /// Nobody knows its end: the process, worker, or cluster was gone.
+    /// The result is unknown, because the process, worker, or cluster became unavailable.
     Lost,
-    /// Ended from outside, as by a cancel.
+    /// Stopped from outside, for example by a cancel.
     Interrupted,
     /// There is no result.
     Missing,
@@ -38,7 +38,7 @@ impl State {
         Self::Missing,
     ];
 
-    /// The word for people.
+    /// The human-readable label.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
@@ -47,8 +47,8 @@ impl State {
         }
     }
 
-    /// The class in the style sheet. An element of this class has the state's colours as `--tone` and
-    /// `--ground`, and its sign as `--sign`.
+    /// The state's CSS class. It sets the variables `--tone` (text colour), `--ground` (background), and `--sign`
+    /// (symbol).
     #[must_use]
     pub fn class(self) -> &'static str {
         match self {
@@ -70,13 +70,13 @@ impl Render for State {
     }
 }
 
-/// A badge with own words, which have to say what the state is: `badge(State::Failed, "3 failed")`.
+/// A badge with a custom label, which must name the state: `badge(State::Failed, "3 failed")`.
 #[must_use]
 pub fn badge(state: State, label: &str) -> Markup {
     html! { span class={ "badge " (state.class()) } { (visible(label)) } }
 }
 
-/// The answer to the question of a page, in large letters: `verdict(State::Passed, "This run can be certified.")`.
+/// A page's main result, in large type: `verdict(State::Passed, "This run can be certified.")`.
 #[must_use]
 pub fn verdict(state: State, label: &str) -> Markup {
     html! { p class={ "verdict " (state.class()) } { (visible(label)) } }

@@ -12,7 +12,7 @@ pub enum Column<'a> {
     Text(&'a str),
     /// A column of numbers. Their cells are `td.number`.
     Number(&'a str),
-    /// A narrow column of states, with its heading turned. Its cells come from [`cell`].
+    /// A narrow column of states, with a rotated heading. Its cells come from [`cell`].
     Turned(&'a str),
 }
 
@@ -28,8 +28,8 @@ impl Column<'_> {
     }
 }
 
-/// A table. `rows` are `tr` elements; each begins with a `th scope="row"`, which stays in sight. A cell with the
-/// class `short` has a name, and is just as wide as that.
+/// A table. `rows` are `tr` elements that each start with a sticky `th scope="row"`. A cell with the class `short`
+/// holds a name, and is only as wide as its content.
 #[must_use]
 pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
     let caption = visible(caption);
@@ -45,7 +45,7 @@ pub fn table(caption: &str, columns: &[Column<'_>], rows: &Markup) -> Markup {
     }
 }
 
-/// A cell with the sign of a state, and its word for screen readers. A link leads to what it is about.
+/// A cell with a state's symbol, and its label for screen readers. `link` points to the details.
 #[must_use]
 pub fn cell(state: State, link: Option<&str>) -> Markup {
     html! {

@@ -5,12 +5,12 @@ use std::time::Duration;
 use multibeam_text::shorten;
 pub use multibeam_text::visible;
 
-/// The text on one line, and not longer than `max_chars` characters.
+/// The text on one line, shortened to `max_chars`.
 pub(crate) fn single_line(text: &str, max_chars: usize) -> String {
     visible(&shorten(text, max_chars)).replace(['\n', '\t'], " ")
 }
 
-/// A length of time in two units: `12s`, `3m05s`, `2h07m`, `3d04h`.
+/// Formats a duration with at most two units: `12s`, `3m05s`, `2h07m`, `3d04h`.
 #[must_use]
 pub fn short_duration(time: Duration) -> String {
     let secs = time.as_secs();
@@ -22,7 +22,7 @@ pub fn short_duration(time: Duration) -> String {
     }
 }
 
-/// Like [`short_duration`], with tenths below a minute: how long a spec took.
+/// Like [`short_duration`], but with tenths of a second below one minute. Used for the durations of specs.
 #[must_use]
 pub fn precise_duration(time: Duration) -> String {
     if time.as_millis() < 59_950 {

@@ -1,8 +1,8 @@
-//! Timeline: a time axis, and a row for each process.
+//! An SVG timeline chart of a run: a time axis, and a row for each suite process with a bar for each spec.
 //!
-//! A run has ten thousand bars, so each takes only some thirty bytes, and the texts of all bars stand once in
-//! a hidden list. The script shows the text of the bar under the pointer, or of the one that the arrow keys
-//! lead to. Without it, the chart is a picture with links.
+//! A run can have ten thousand bars, so each takes only about thirty bytes, and their labels are deduplicated in a
+//! hidden list. The script shows the label of the bar that the pointer or the arrow keys select. Without the script,
+//! the chart is a static image with links.
 
 mod ticks;
 
@@ -20,24 +20,23 @@ use crate::text::{short_duration, single_line, visible};
 /// The script of timelines.
 pub(crate) const SCRIPT: &str = include_str!("script/timeline.js");
 
-/// Pixels of a row.
+/// The height of a row, in pixels.
 const ROW_HEIGHT: usize = 14;
 
-/// Pixels of a row with a plan below its bars, and the middle of that.
+/// The height of a row with a plan line below its bars, and that line's vertical offset, in pixels.
 const ROW_HEIGHT_WITH_PLAN: usize = 22;
 const PLAN_LINE_Y: usize = 16;
 
-/// Characters of a bar's text.
 const MAX_LABEL_CHARS: usize = 500;
 
 /// A chart of what ran when. In markup, `(timeline)` draws it.
 #[derive(Clone, Debug, Default)]
 pub struct Timeline<'a> {
-    /// Its id in the page.
+    /// The HTML id.
     pub id: &'a str,
-    /// What it shows, in a few words.
+    /// A short description for screen readers.
     pub label: &'a str,
-    /// When the time axis ends. It begins with zero.
+    /// The end of the time axis, which starts at zero.
     pub end: Duration,
     /// The clusters.
     pub lanes: Vec<Lane<'a>>,
@@ -48,65 +47,65 @@ pub struct Timeline<'a> {
 pub struct Lane<'a> {
     /// The cluster.
     pub name: &'a str,
-    /// What else is to say about it, such as its number of processes.
+    /// Details shown after the name, such as the number of processes.
     pub note: String,
     /// The processes.
     pub rows: Vec<Row<'a>>,
-    /// What happened to the whole cluster. It is drawn behind the bars, and listed below the chart.
+    /// Incidents that affected the whole cluster. They are drawn behind the bars, and listed below the chart.
     pub marks: Vec<Mark<'a>>,
 }
 
-/// What one process did.
+/// The activity of one process.
 #[derive(Clone, Debug, Default)]
 pub struct Row<'a> {
     /// The number of the process, or another short name.
     pub name: String,
-    /// What ran, in any order.
+    /// The bars, in any order.
     pub bars: Vec<Bar<'a>>,
-    /// When something should have run, in order. It is a thin line below the bars.
+    /// The planned time spans, in order. They are drawn as a thin line below the bars.
     pub planned: Vec<Range<Duration>>,
 }
 
-/// One thing that ran.
+/// The execution of one spec or set-up step.
 #[derive(Clone, Debug)]
 pub struct Bar<'a> {
-    /// Its beginning.
+    /// The start time.
     pub from: Duration,
-    /// Its end.
+    /// The end time.
     pub to: Duration,
     /// How it is drawn.
     pub kind: Kind,
-    /// Whether the end of the chart would be earlier without it.
+    /// Whether the bar is on the critical path.
     pub is_critical: bool,
-    /// Its name.
+    /// The label.
     pub text: Cow<'a, str>,
-    /// Where a click leads to, such as `#failure-3`.
+    /// The link target, such as `#failure-3`.
     pub link: Option<String>,
 }
 
 /// How a bar is drawn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// A spec that ran, and what became of it.
+    /// A spec that ran, with its outcome.
     Spec(State),
-    /// A planned spec that runs beside others.
+    /// A planned spec that runs in parallel with others.
     Parallel,
     /// A planned spec that runs alone on its cluster.
     Serial,
-    /// What a process does before and after its specs.
+    /// A process's set-up or teardown.
     Setup,
 }
 
-/// A moment, or a time from one moment to another.
+/// A cluster incident, at a point in time or over a time span.
 #[derive(Clone, Debug)]
 pub struct Mark<'a> {
-    /// The moment, or the beginning.
+    /// The start time.
     pub from: Duration,
-    /// The end, if it took time.
+    /// The end time, for a span.
     pub to: Option<Duration>,
-    /// Its colour.
+    /// The state that sets the colour.
     pub state: State,
-    /// What happened.
+    /// The description.
     pub text: Cow<'a, str>,
 }
 
@@ -162,7 +161,7 @@ impl Render for Timeline<'_> {
 }
 
 impl Timeline<'_> {
-    /// The kinds of bars that occur, and the choice of a scale.
+    /// Renders the legend for the kinds of bars in the chart, and the zoom selector.
     fn legend(&self) -> Markup {
         let bars = || self.lanes.iter().flat_map(|lane| &lane.rows).flat_map(|row| &row.bars);
         let mut kinds: Vec<Kind> = bars().map(|bar| bar.kind).collect();
@@ -204,7 +203,7 @@ impl Timeline<'_> {
         }
     }
 
-    /// What the marks mean, as text.
+    /// Lists the incidents as text.
     fn marks(&self) -> Markup {
         let marks =
             self.lanes.iter().flat_map(|lane| lane.marks.iter().map(move |mark| (lane, mark)));
@@ -273,7 +272,7 @@ impl Lane<'_> {
 }
 
 impl Row<'_> {
-    /// Two paths that take turns, so that neighbours have different shades.
+    /// Draws the planned spans, alternating between two paths so that adjacent spans have different shades.
     fn draw_plan(&self, width: u64) -> Markup {
         let mut paths = [String::new(), String::new()];
         for (index, planned) in self.planned.iter().enumerate() {
@@ -318,7 +317,7 @@ impl Row<'_> {
     }
 }
 
-/// The texts of all bars: each once, with the order in which the bars need them.
+/// The distinct labels of all bars (`list`), and each bar's index into them (`order`).
 #[derive(Debug, Default)]
 struct BarLabels {
     indices: BTreeMap<String, usize>,

@@ -1,7 +1,7 @@
-//! What a cluster has made of an object, against what was asked.
+//! Detects how admission control has mutated an object.
 //!
-//! The API server notes the owner of each field before admission. So a field that no client owns was added by
-//! admission, and that shows in any object. A value that was replaced shows only beside the request.
+//! The API server records the owner of each field (`managedFields`) before admission. So in any object, a field that no
+//! client owns was added by admission. A replaced value can only be detected by comparing with the request.
 
 use multibeam_text::{list, shorten};
 use serde_json::Value;
@@ -9,13 +9,13 @@ use serde_json::Value;
 use crate::needs::{NEEDS, UnmetNeed};
 use crate::state::{json_items, json_str};
 
-/// The most changes that are kept of one object.
+/// The maximum number of changes that are kept per object.
 const MAX_CHANGES: usize = 20;
 
-/// The most changes that a proof names.
+/// The maximum number of changes that a message lists.
 const MAX_LISTED_CHANGES: usize = 3;
 
-/// Parts of the fields that Kubernetes itself sets in every cluster.
+/// Substrings of the field paths that Kubernetes itself sets in every cluster.
 const BUILT_IN_FIELDS: [&str; 11] = [
     "spec.serviceAccount",
     "spec.nodeName",
@@ -35,11 +35,12 @@ const BUILT_IN_FIELDS: [&str; 11] = [
 pub struct Change {
     /// Such as `spec.containers[proxy]`.
     pub field: String,
-    /// The new value, if it is a single one. Those of variables and annotations are left out: they may be secrets.
+    /// The new value, if it is a scalar. Values of environment variables and annotations are omitted: they may be
+    /// secrets.
     value: Option<String>,
 }
 
-/// What admission has added to a pod or ConfigMap. The object needs its `managedFields`.
+/// The fields that admission added to a pod or ConfigMap. The object needs its `managedFields`.
 #[must_use]
 pub fn added_fields(object: &Value) -> Vec<Change> {
     let managers = json_items(&object["metadata"]["managedFields"]);
@@ -65,7 +66,7 @@ pub fn added_fields(object: &Value) -> Vec<Change> {
     changes
 }
 
-/// What admission has made of the request `request`, according to the answer `response`.
+/// The fields that admission added or replaced between a request and its response.
 #[must_use]
 pub fn changed_fields(request: &Value, response: &Value) -> Vec<Change> {
     let mut changes = added_fields(response);
@@ -73,7 +74,8 @@ pub fn changed_fields(request: &Value, response: &Value) -> Vec<Change> {
     changes
 }
 
-/// The needs that the changes of an object violate. `object` is such as `pod web`.
+/// The needs (the cluster requirements in [`NEEDS`]) that are violated by admission's changes to an object. `object` is
+/// a description such as `pod web`.
 #[must_use]
 pub fn unmet_needs(object: &str, changes: &[Change]) -> Vec<UnmetNeed> {
     let mut remaining = Vec::from_iter(changes);
@@ -111,13 +113,13 @@ impl Change {
     }
 }
 
-/// The owners' entries for a field of the object that they describe.
+/// Descends from `managedFields` entries to those of the field `key`.
 fn field_owners<'a>(owners: &[&'a Value], key: &str) -> Vec<&'a Value> {
     let key = format!("f:{key}");
     owners.iter().filter_map(|owner| owner.get(&key)).collect()
 }
 
-/// The owners' entries for an item of the list that they describe.
+/// Descends from the `managedFields` entries of a list to those of one item.
 fn item_owners<'a>(owners: &[&'a Value], item: &Value) -> Vec<&'a Value> {
     let selects = |key: &str| match key.get(2..).and_then(|json| serde_json::from_str(json).ok()) {
         Some(Value::Object(keys)) => keys.iter().all(|(name, value)| item[name] == *value),
@@ -128,7 +130,8 @@ fn item_owners<'a>(owners: &[&'a Value], item: &Value) -> Vec<&'a Value> {
 }
 
 fn collect_unowned(field: &str, value: &Value, owners: &[&Value], changes: &mut Vec<Change>) {
-    // An entry without children means that the client owns the whole value. But these two are empty in most requests.
+    // An entry without children means that the client owns the whole value. `securityContext` and `resources` are
+    // exceptions, because most requests send them empty.
     let may_be_empty = field.ends_with(".securityContext") || field.ends_with(".resources");
     if !may_be_empty
         && owners.iter().any(|owner| owner.as_object().is_some_and(|children| children.is_empty()))

@@ -1,4 +1,6 @@
-//! Which failure follows from which.
+//! Traces the failed checks of a cluster probe to their root causes. An [`Observation`] holds a check's outcome (`Open`
+//! while undecided) and its output (`said`). Its [`Path`] names the check, the source and destination nodes, and the
+//! secondary IP family (`second`), if any.
 
 use crate::fault::Kind;
 use crate::observation::{Check, NO_ANSWER, Observation, Observations, Outcome, Path};
@@ -65,17 +67,17 @@ pub(crate) fn has_passed_from(observations: &Observations, check: Check, from: &
     observations.find(check, Outcome::Passed, |path| path.from == from).is_some()
 }
 
-/// The failure at the beginning of the chain that leads to this one, which may be itself.
+/// The root cause of a failure, which may be the failure itself.
 pub(crate) fn root_cause<'a>(
     observations: &'a Observations,
     observed: &'a Observation,
 ) -> &'a Observation {
-    // Each step leads to a lower layer, or to the main version of IP.
+    // The recursion ends, because each step leads to a lower layer or to the primary IP family.
     direct_cause(observations, observed).map_or(observed, |cause| root_cause(observations, cause))
 }
 
-/// The failure of something that this check needs. That may still be open: its checks may have begun later, and
-/// then nothing is known yet about what fails first.
+/// A failed check that this check depends on. An undecided one also counts: it may have started later, and then the
+/// root cause is not known yet.
 fn direct_cause<'a>(
     observations: &'a Observations,
     observed: &Observation,
@@ -136,7 +138,7 @@ fn direct_cause<'a>(
             } else if route_failures.is_empty() {
                 route_failure("").or_else(service)
             } else {
-                // A server that is silent though the way to it is free has a fault of its own.
+                // A DNS server that does not answer although the network path to it works is itself at fault.
                 route_failures.into_iter().collect::<Option<Vec<_>>>()?.pop()
             }
         }

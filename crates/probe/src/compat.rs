@@ -1,4 +1,4 @@
-//! How the mode is stored with a run and reaches its workers: as a variable in the settings of a suite.
+//! Stores the probe mode as an environment variable of the suite, which is how it reaches the workers.
 
 mod methods;
 
@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::mode::Mode;
 
-/// Older workers ignore it.
+/// The variable that holds the mode. Older workers ignore it.
 const VARIABLE: &str = "MULTIBEAM_PROBE";
 
 impl Mode {

@@ -1,4 +1,4 @@
-//! From observations to faults and doubts.
+//! Turns a probe's check results into proven faults and a list of inconclusive checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,14 +13,14 @@ use crate::messages::{
 };
 use crate::observation::{Check, Family, Observation, Observations, Outcome};
 
-/// What a probe of a run has found.
+/// The result of one probe during a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProbeDiagnosis {
     /// When the probe ended, in milliseconds since 1970.
     pub at: u64,
-    /// See [`diagnose`].
+    /// The proven faults. See [`diagnose`].
     pub faults: Vec<Fault>,
-    /// See [`doubts`].
+    /// The skipped and inconclusive checks. See [`doubts`].
     pub doubts: Vec<String>,
 }
 
@@ -31,7 +31,7 @@ struct Failures<'a> {
     consequences: BTreeMap<Kind, Vec<&'a Observation>>,
 }
 
-/// What is proven to be broken, the worst first. What only follows is a part of its cause.
+/// The proven faults, worst first. A failure that only results from another is reported as part of its cause.
 #[must_use]
 pub fn diagnose(observations: &Observations) -> Vec<Fault> {
     let mut by_fault: BTreeMap<(Option<Family>, Kind), Failures<'_>> = BTreeMap::new();
@@ -64,7 +64,7 @@ fn build_fault(
     mut failures: Failures<'_>,
 ) -> Fault {
     let location = FaultLocation::new(observations, &failures.roots);
-    // These kinds are not worth naming beside their cause.
+    // These consequences are obvious from their cause, so they are not listed.
     let is_implied = |consequence: Kind| {
         matches!(
             consequence,
@@ -111,6 +111,7 @@ fn build_fault(
     }
 }
 
+/// The most detailed output (`said`) of the failed checks, with related findings.
 fn describe_evidence(observations: &Observations, kind: Kind, failures: &[&Observation]) -> String {
     let Some(most_detailed) = failures.iter().max_by_key(|failure| failure.said.len()) else {
         return String::new();
@@ -153,13 +154,13 @@ fn describe_evidence(observations: &Observations, kind: Kind, failures: &[&Obser
     parts.join("; ")
 }
 
-/// What could not be tried, or was too slow to tell.
+/// Describes the checks that were skipped, or that were inconclusive because the cluster may only be slow.
 #[must_use]
 pub fn doubts(observations: &Observations) -> Vec<String> {
     [untried(observations), describe_undecided(observations, false)].concat()
 }
 
-/// Only what could not be tried, for example without the rights.
+/// Describes the checks that were skipped, for example for lack of permissions.
 #[must_use]
 pub fn untried(observations: &Observations) -> Vec<String> {
     describe_undecided(observations, true)

@@ -1,8 +1,8 @@
-//! What is broken in a cluster, and which conformance specs fail of it.
+//! The faults that a probe can find in a cluster, and the conformance specs that each one breaks.
 
 use serde::{Deserialize, Serialize};
 
-/// A kind of fault. Those that break more come first.
+/// A kind of fault, most severe first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
@@ -14,7 +14,7 @@ pub enum Kind {
     Controllers,
     /// A kubelet or its runtime does not work.
     Kubelet,
-    /// A node does not get an image.
+    /// A node cannot pull an image.
     Image,
     /// Pods get no sandbox, usually because they get no network.
     PodSandbox,
@@ -50,37 +50,37 @@ pub enum Kind {
     DnsResolver,
     /// DNS works only over UDP.
     DnsTcp,
-    /// DNS has another domain than the suite expects.
+    /// The cluster's DNS domain is not the one that the suite expects.
     DnsDomain,
     /// A pod does not reach itself through a Service.
     Hairpin,
 }
 
-/// Something that is proven to be broken, and does not follow from something else.
+/// A proven problem of a cluster that is not caused by another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Fault {
     /// The kind of the fault.
     pub kind: Kind,
-    /// The nodes that have the fault; empty if all have that were tried, or if it is not a matter of nodes.
+    /// The affected nodes; empty if all probed nodes are affected, or if the fault is not specific to nodes.
     pub nodes: Vec<String>,
-    /// What fails, with the nodes.
+    /// A description of the fault, including the nodes.
     pub what: String,
-    /// What the program said that tried it.
+    /// The error output of the failed check.
     pub proof: String,
-    /// What else fails because of it, such as `DNS from b`.
+    /// The consequences of the fault, such as `DNS from b`.
     pub follows: Vec<String>,
-    /// The kinds of the faults that follow.
+    /// The kinds of the consequences.
     pub follow_kinds: Vec<Kind>,
-    /// The conformance specs that fail of it, in words.
+    /// A description of the conformance specs that the fault breaks.
     pub specs: String,
-    /// Where to look.
+    /// Troubleshooting advice.
     pub advice: String,
-    /// Whether no conformance spec needs what is broken.
+    /// Whether the fault breaks no conformance spec.
     pub is_minor: bool,
 }
 
-/// Specs that need the same: what they are called, and parts of their texts.
+/// Specs with a common requirement: a display name, and substrings of their texts.
 pub(crate) type SpecCategory = (&'static str, &'static [&'static str]);
 
 const DNS: SpecCategory = ("DNS", &["DNS should provide DNS", "DNS should resolve DNS"]);
@@ -96,7 +96,7 @@ const SERVICES: SpecCategory = (
         "EndpointSlice should support a Service with multiple",
     ],
 );
-/// Most specs of Services also use their names.
+/// Most Service specs also resolve the Service's name.
 const SERVICE_NAMES: SpecCategory = (
     "Services",
     &[
@@ -132,12 +132,12 @@ const UDP: SpecCategory =
     ("UDP", &["communication: udp", "different protocols", "pod DNS nameservers"]);
 
 impl Kind {
-    /// The conformance specs that need what this kind of fault breaks; `None` if their names do not tell.
+    /// The conformance specs that this kind of fault breaks; `None` if they cannot be identified by name.
     pub(crate) fn affected_specs(self) -> Option<&'static [SpecCategory]> {
         Some(match self {
             Self::SameNode | Self::AcrossNodes => &[POD_NETWORK, SERVICES, GUESTBOOK],
             Self::ApiServerToPod => &[WEBHOOKS, AGGREGATOR, PROXY, DNS, GUESTBOOK],
-            // A handshake of TLS fills packets.
+            // A TLS handshake uses full-size packets.
             Self::LargePackets => &[WEBHOOKS, AGGREGATOR],
             Self::Udp => &[UDP],
             // Most API servers call webhooks at the addresses of their Services.
@@ -162,8 +162,8 @@ pub fn spec_needs_network(spec: &str) -> bool {
 }
 
 impl Fault {
-    /// Whether the spec with this text needs what is broken, or what follows from that. `None` if the text does not
-    /// tell: then it depends on whether the spec has pods, and where.
+    /// Whether the fault or its consequences break the spec with this text. `None` if that depends on whether and where
+    /// the spec runs pods.
     #[must_use]
     pub fn breaks(&self, spec: &str) -> Option<bool> {
         if self.is_minor {
@@ -180,7 +180,7 @@ impl Fault {
         Some(parts.any(|part| spec.contains(part)))
     }
 
-    /// What fails first, and what follows.
+    /// A one-line description of the fault and its consequences.
     #[must_use]
     pub fn headline(&self) -> String {
         if self.follows.is_empty() {

@@ -1,13 +1,15 @@
-//! The probe of a cluster: what its pods try, and what it means if they fail.
+//! The logic of the cluster probe: which checks its pods run, and how their failures are diagnosed.
 //!
-//! This crate opens no socket and reads no clock. `multibeam_kubernetes::probe` makes the pods, and reports to a
-//! [`CheckTracker`] what it sees. The board says what to try next, and ends with [`Observations`]. [`diagnose`] turns those
-//! into faults.
+//! This crate opens no socket and reads no clock. `multibeam_kubernetes::probe` creates the pods, and reports their
+//! state to a [`CheckTracker`]. The tracker chooses the next checks, and finally yields [`Observations`], which
+//! [`diagnose`] turns into faults.
 //!
-//! All else that specs need of a cluster is in the table of `needs`, with the steps that try it.
+//! The `needs` module has a table of the other requirements that specs have of a cluster, and the steps that check each
+//! one.
 //!
-//! Slow is not broken. A check fails only if it has never passed, and has failed for a long time during which the
-//! cluster answered otherwise. Halfway there, it is a suspicion. Whatever else does not pass is one of the [`doubts`].
+//! A slow cluster must not be reported as broken. A check fails only if it has never passed, and has failed for a long
+//! time during which the cluster was otherwise responsive. After half that time, the fault is suspected. Any other
+//! check that does not pass is inconclusive, and listed by [`doubts`].
 
 #[doc(hidden)]
 pub mod admission;

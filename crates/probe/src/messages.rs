@@ -1,4 +1,4 @@
-//! What is said about faults.
+//! User-facing descriptions and advice for the faults that a probe finds.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;
@@ -16,7 +16,7 @@ const MAX_LISTED_NAMES: usize = 4;
 pub(crate) struct FaultLocation {
     /// The nodes; empty if the checks fail on all nodes, or on none in particular.
     pub(crate) nodes: Vec<String>,
-    /// The nodes in words.
+    /// The nodes, formatted for a message.
     node_list: String,
     /// From where to where, such as `a → b, b → a`.
     pairs: String,
@@ -48,7 +48,7 @@ impl FaultLocation {
         let mut nodes: BTreeSet<&str> =
             paths().map(blamed_node).filter(|node| !node.is_empty()).collect();
         nodes.extend(paths().filter(is_pair).map(|path| path.to.as_str()));
-        // One node that is cut off fails with all others.
+        // If every failed pair includes the same node, blame only that node.
         let is_in_all = |node: &&str| {
             paths().all(|path| is_pair(&path) && (path.from == *node || path.to == *node))
         };
@@ -145,7 +145,7 @@ pub(crate) fn describe_consequence(kind: Kind, location: &FaultLocation) -> Stri
     }
 }
 
-/// The specs that fail of a fault that is not about one part of the network.
+/// Describes the specs that a fault breaks, for faults that are not specific to one part of the network.
 pub(crate) fn describe_affected_specs(kind: Kind, location: &FaultLocation) -> String {
     let suffix = if location.nodes.is_empty() { "" } else { " there" };
     match kind {
@@ -227,7 +227,7 @@ pub(crate) fn advice_for_fault(kind: Kind) -> &'static str {
     }
 }
 
-/// What a check tries.
+/// The component or path that a check covers, for messages.
 pub(crate) fn checked_component(check: Check) -> &'static str {
     match check {
         Check::Setup => "the cluster",

@@ -1,8 +1,8 @@
-//! What conformance specs need of a cluster: the one table from which `doctor`, the warnings of a run, and the causes
-//! of failures are made.
+//! The table of *needs*: the requirements that conformance specs have of a cluster. It drives `doctor`, a run's
+//! warnings, and the explanations of failures.
 //!
-//! A need says how it is found to be unmet, and which failures fit it. The table is in the YAML files beside this one.
-//! The checks of the network are not in it, because they depend on each other: see [`CheckTracker`](crate::Board).
+//! Each need defines how to check it, and which failures it explains. The table is in the YAML files in `needs/`. The
+//! network checks are not in it, because they depend on each other: see [`CheckTracker`](crate::CheckTracker).
 
 mod step;
 
@@ -15,10 +15,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 pub use step::{Request, STATUS_TRUNCATED, Step, StepVerdict, Variables};
 
-/// The most characters of a proof.
+/// The maximum length of [`UnmetNeed::proof`].
 const MAX_PROOF_CHARS: usize = 400;
 
-/// If a failure fits several unmet needs equally well, the first one counts.
+/// The order matters: if a failure matches several unmet needs equally well, the first one wins.
 const TABLES: [&str; 9] = [
     include_str!("needs/admission.yaml"),
     include_str!("needs/doctor.yaml"),
@@ -31,7 +31,7 @@ const TABLES: [&str; 9] = [
     include_str!("needs/objects.yaml"),
 ];
 
-/// The id of the row that says that our own pods took places while a spec ran.
+/// The id of the table row for failures that happened while Multibeam's own pods used up pod capacity.
 pub const OWN_PODS_NEED_ID: &str = "own-pods";
 
 /// All needs.
@@ -40,68 +40,69 @@ pub static NEEDS: LazyLock<Vec<Need>> = LazyLock::new(|| {
     rows.map(|row| serde_json::from_value(row).expect("a test reads the table")).collect()
 });
 
-/// What has to be there before needs are tried.
+/// The steps that must run before needs are checked.
 pub static SETUP_STEPS: LazyLock<Setup> = LazyLock::new(|| parse(include_str!("needs/setup.yaml")));
 
-/// Something that specs need of a cluster.
+/// A requirement that specs have of a cluster.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Need {
     /// The name of the need in stored evidence. A name never changes its meaning.
     pub id: String,
-    /// What is wrong if the need is unmet.
+    /// The description of the problem if the need is unmet.
     pub fault: String,
-    /// What to do then.
+    /// How to fix the problem.
     pub advice: String,
 
-    /// Finds the names of the specs that cannot pass without it.
+    /// Matches the names of the specs that cannot pass if the need is unmet.
     pub specs: Pattern,
-    /// Finds what any other spec says, or waits for, when it runs into the fault.
+    /// Matches the message or the wait reason of any other spec that runs into the fault.
     pub symptom: Pattern,
-    /// Whether every spec that has timed out fits.
+    /// Whether the fault can explain any spec that timed out.
     pub holds_up: bool,
-    /// Finds the names of the specs that bring the fault about on purpose.
+    /// Matches the names of the specs that cause the fault on purpose.
     pub unless: Pattern,
-    /// Whether its symptom looks like another fault, of which this one is the root.
+    /// Whether this fault is the root cause of another one with a similar symptom.
     pub is_root: bool,
-    /// Whether a run warns of the fault even if `specs` finds none of its specs.
+    /// Whether a run warns of the fault even if `specs` matches none of its specs.
     pub always_warns: bool,
     /// Whether the fault is only offered as the cause of a failure, because a slow or unusual cluster may show it and
     /// still pass. `doctor` gives a note, and a run no warning. Such a need has to name its `specs`.
     pub only_explains: bool,
-    /// Whether the fault is a cause only for Kubernetes' suite. In another one, it may be a bug of what that tests.
+    /// Whether the fault is a cause only for Kubernetes' suite. In other suites, it may be a bug in the software under
+    /// test.
     pub kubernetes_only: bool,
 
-    /// Finds the fields that admission has to leave alone.
+    /// Matches the fields that admission must not change.
     pub fields: Pattern,
-    /// Finds the fault in a line that a failed container of a spec has printed.
+    /// Matches a log line of a spec's failed container that shows the fault.
     pub output: Pattern,
-    /// When a run believes the check of `doctor` that has this id.
+    /// When a run trusts the `doctor` check that has this id.
     pub doctor: Option<DoctorTrust>,
-    /// Whether a warning of that check counts, and not only an error.
+    /// Whether a warning of the `doctor` check counts, and not only an error.
     pub with_warnings: bool,
 
     /// The first minor release of Kubernetes whose specs have the need.
     pub since: u32,
-    /// Where the need is tried.
+    /// Where the need is checked.
     pub scope: Scope,
-    /// Steps that prepare the trial, or show that the layers below work. If one fails, the need stays untried.
+    /// Steps that prepare the check, or verify its prerequisites. If one fails, the need stays unchecked.
     pub given: Vec<Step>,
     /// Steps that fail if the need is unmet.
     pub expect: Vec<Step>,
 }
 
-/// When a run believes a check of `doctor`.
+/// When a run trusts the result of a `doctor` check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum DoctorTrust {
-    /// Only before the first spec, because specs bring the same about on purpose.
+    /// Only before the first spec, because specs cause the same condition on purpose.
     AtStart,
     /// At any time.
     Always,
 }
 
-/// Where a need is tried.
+/// Where a need is checked.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Scope {
@@ -114,16 +115,16 @@ pub enum Scope {
     EachNode,
 }
 
-/// The steps that prepare the trials.
+/// The steps that prepare the checks.
 #[derive(Debug, Deserialize)]
 pub struct Setup {
-    /// The steps before all trials.
+    /// The steps before all checks.
     pub namespace: Vec<Step>,
-    /// The steps before the trials on a node.
+    /// The steps before the checks on a node.
     pub node: Vec<Step>,
 }
 
-/// A regular expression that is compiled when it is first used. An empty one finds nothing.
+/// A regular expression that is compiled when it is first used. An empty one matches nothing.
 #[derive(Debug, Default, Deserialize)]
 #[serde(transparent)]
 pub struct Pattern {
@@ -138,17 +139,17 @@ pub struct Pattern {
 pub struct UnmetNeed {
     /// The [`Need::id`].
     pub kind: String,
-    /// What shows that the need is unmet.
+    /// The evidence that the need is unmet.
     pub proof: String,
-    /// The nodes that have the fault; empty if it is not a matter of certain nodes.
+    /// The affected nodes; empty if the fault is not specific to nodes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub nodes: Vec<String>,
-    /// Names that the fault has brought into a spec's objects. A failure that has one in its message fits.
+    /// Names that the fault added to a spec's objects. A failure matches if its message contains one.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub names: Vec<String>,
 }
 
-/// Which needs a cluster met at one time.
+/// A checkup: the result of checking a cluster against the table of needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Checkup {
@@ -158,7 +159,7 @@ pub struct Checkup {
     pub met: BTreeSet<String>,
     /// The needs that were not met.
     pub unmet: Vec<UnmetNeed>,
-    /// Why other needs could not be tried, by their ids.
+    /// Why other needs could not be checked, by their ids.
     pub untried: BTreeMap<String, String>,
 }
 
@@ -190,7 +191,7 @@ impl Need {
 }
 
 impl UnmetNeed {
-    /// The proof is cut to one short line.
+    /// Creates an entry for the need `id`, with the proof shortened to one line.
     #[must_use]
     pub fn new(id: &str, proof: &str) -> Self {
         let line = Vec::from_iter(proof.split_whitespace()).join(" ");

@@ -1,17 +1,17 @@
-//! What a probe has seen, as plain data.
+//! The checks of a cluster probe and their results, as plain data.
 
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-/// What is said of a request that is still waiting.
+/// The message for a request without a response.
 pub(crate) const NO_ANSWER: &str = "no answer";
 
-/// Something that is tried.
+/// A kind of check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Check {
-    /// The probe gets its namespace and what else it needs.
+    /// The probe's namespace and other prerequisites can be created.
     Setup,
     /// The API server accepts pods.
     Create,
@@ -23,7 +23,7 @@ pub enum Check {
     Endpoints,
     /// The pods of a node start.
     Start,
-    /// The kubelet of a node and its runtime answer the API server. Only helps to explain others.
+    /// The kubelet of a node and its runtime answer the API server. Only used to explain other failed checks.
     Kubelet,
     /// The pods of a node pass their readiness probes.
     Ready,
@@ -57,15 +57,16 @@ pub enum Check {
     DnsNew,
     /// A pod looks up a name in the domain that the suite expects.
     DnsDomain,
-    /// A pod asks the Service of the cluster's DNS, whatever its own settings say. Only helps to explain others.
+    /// A pod queries the cluster's DNS Service directly, bypassing its resolver settings. Only used to explain other
+    /// failed checks.
     DnsService,
-    /// A pod asks a DNS server, on the node or at the address `to`. Only helps to explain others.
+    /// A pod queries the DNS server on the node or at the address `to`. Only used to explain other failed checks.
     DnsServer,
-    /// A pod shows its settings for DNS. Only helps to explain others.
+    /// A pod prints its resolver settings. Only used to explain other failed checks.
     Resolver,
 }
 
-/// A version of IP.
+/// An IP family.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Family {
     /// Version 4.
@@ -74,18 +75,18 @@ pub enum Family {
     IPv6,
 }
 
-/// A check at one place.
+/// Identifies a check by its kind, source, destination, and IP family.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Path {
-    /// What is tried.
+    /// The kind of check.
     pub check: Check,
-    /// The node of the pod that tries it; empty if no pod does.
+    /// The node of the pod that runs the check; empty if no pod does.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub from: String,
-    /// The node that it is tried on or against; empty if there is none.
+    /// The node that is checked; empty if there is none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub to: String,
-    /// The version of IP, if that is not the cluster's main one.
+    /// The IP family, if it is the cluster's secondary one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<Family>,
 }
@@ -100,30 +101,30 @@ pub enum Outcome {
     Failed,
     /// The time was up before the check had passed or failed.
     Open,
-    /// The check cannot be tried, for example without the rights.
+    /// The check cannot run, for example for lack of permissions.
     Skipped,
 }
 
 /// A check, and how it went.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Observation {
-    /// What was tried, and where.
+    /// The check and its location.
     #[serde(flatten)]
     pub path: Path,
     /// How the check went.
     pub outcome: Outcome,
-    /// The last words of the program that tried it, on one line.
+    /// The check's latest output or error message, on one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub said: String,
 }
 
-/// All that a probe has seen.
+/// All results of a probe.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Observations {
     /// The nodes that got pods.
     pub nodes: Vec<String>,
-    /// The checks. Those that need something that does not work are missing.
+    /// The results. Checks whose prerequisites do not work are omitted.
     pub checks: Vec<Observation>,
 }
 
@@ -133,8 +134,8 @@ impl Check {
         matches!(self, Self::Kubelet | Self::DnsService | Self::DnsServer | Self::Resolver)
     }
 
-    /// Whether the check fails until a part of the cluster has acted on something new, which load delays. The others
-    /// either work from the start, or have a reason from the cluster.
+    /// Whether the check fails until a cluster component has reacted to a new object, which load delays. Other checks
+    /// either work from the start, or fail with an explicit reason.
     pub(crate) fn waits_for_cluster(self) -> bool {
         let is_dns = matches!(
             self,
@@ -152,7 +153,7 @@ impl Family {
 }
 
 impl Path {
-    /// A check that no pod makes. `to` may be empty.
+    /// A check that is not run from a pod. `to` may be empty.
     #[must_use]
     pub fn at(check: Check, to: &str) -> Self {
         Self { check, from: String::new(), to: to.to_owned(), second: None }
@@ -160,7 +161,7 @@ impl Path {
 }
 
 impl Observations {
-    /// The observations of a probe that could not begin.
+    /// The observations of a probe that could not start.
     #[must_use]
     pub fn none(reason: String) -> Self {
         let path = Path::at(Check::Setup, "");
@@ -168,7 +169,7 @@ impl Observations {
         Self { nodes: Vec::new(), checks }
     }
 
-    /// The first observation of a check with this outcome whose path fits.
+    /// The first observation of a check with this outcome whose path matches.
     pub(crate) fn find(
         &self,
         check: Check,

@@ -1,4 +1,4 @@
-//! What a pod and its events say about its start.
+//! Determines from a probe pod's status and events whether it is starting, stuck, or running.
 
 use std::net::IpAddr;
 
@@ -6,20 +6,20 @@ use serde_json::Value;
 
 use crate::state::{ContainerWaitReason, is_node_full, json_items, json_str};
 
-/// How often the kubelet has to fail at the start of a pod. Once happens in healthy clusters.
+/// How many failed starts make a pod stuck. A single one also happens in healthy clusters.
 const MIN_FAILED_STARTS: u64 = 2;
 
-/// How often a readiness probe has to fail. The first ones come before the server listens.
+/// How often a readiness probe must fail to count as failing. The first probes run before the server listens.
 const MIN_FAILED_PROBES: u64 = 5;
 
-/// How far a pod is. Texts begin with the kubelet's reason.
+/// The start-up state of a pod. Messages start with the kubelet's reason.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum PodStartState {
     /// Nothing proves that the pod cannot start.
     Starting(String),
     /// The pod cannot start.
     Stuck(String),
-    /// The pod's node has no room for it.
+    /// The pod's node has no capacity for it.
     NodeFull(String),
     /// The pod runs, with these addresses.
     Running(Vec<IpAddr>),
@@ -34,7 +34,7 @@ pub(crate) fn reason_and_message(status: &Value) -> String {
 /// The events of a pod that have this reason.
 fn events_of<'a>(pod: &Value, events: &'a [Value], reason: &str) -> Vec<&'a Value> {
     let is_about_pod = |event: &&Value| event["involvedObject"]["name"] == pod["metadata"]["name"];
-    // Those that begin with "Error" repeat others. The kubelet's own limit for pulls is no fault.
+    // Messages that start with "Error" duplicate other events. The kubelet's pull rate limit is not a fault.
     let is_relevant = |event: &&Value| {
         let message = json_str(&event["message"]);
         !message.starts_with("Error: ") && !message.contains("QPS exceeded")
@@ -82,7 +82,7 @@ impl PodStartState {
             return Self::Stuck(reason_and_message(&state["waiting"]));
         }
         let pulls = occurrence_count(&events_of(pod, events, "Pulling"));
-        // The latest step comes first: the pod has got over the failures of earlier ones.
+        // Only the latest start-up step matters: the pod has recovered from failures in earlier steps.
         let is_creating_sandbox = pulls == 0 && events_of(pod, events, "Pulled").is_empty();
         let failures = events_of(
             pod,

@@ -1,15 +1,15 @@
-//! The shell script with which a client makes its checks, all at once, and what it prints.
+//! Builds the shell script with which a probe's client pod runs its checks concurrently, and parses the output.
 
 use std::fmt::Write as _;
 use std::net::{IpAddr, SocketAddr};
 
 use crate::observation::NO_ANSWER;
 
-/// What is said of a DNS server that answers, but not with the address.
+/// The message prefix for a DNS server that answers, but not with the expected address.
 pub(crate) const WRONG_ANSWER: &str = "wrong answer";
 
-/// Each check prints one line: its number, its status, and what it has said. The large header fills several packets
-/// of any usual size.
+/// The script's helper functions. Each check prints one line: its number, exit status, and output. The large header
+/// fills several packets of any usual size.
 const SHELL_FUNCTIONS: &str = r#"set -f
 t() { n=$1; shift; o=$("$@" 2>&1); s=$?; set -- $o; printf '%s %s %.200s\n' $n $s "$*"; }
 get() { curl -gksS --noproxy '*' -m $W "$@"; }
@@ -18,20 +18,20 @@ udp() { echo hostname | nc -u -w $W "$@"; }
 ask() { dig +short +tries=1 +time=$W "$@"; }
 "#;
 
-/// A command, and what it prints if all is well.
+/// A shell command and its expected output.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Command {
     line: String,
-    /// The right output; `None` if the command only has to succeed.
+    /// The expected output; `None` if the command only has to succeed.
     expected: Option<String>,
 }
 
-/// What became of a command.
+/// The result of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum CommandResult {
     Passed(String),
     Failed(String),
-    /// The image lacks the program.
+    /// The image lacks the tool.
     Unavailable(String),
 }
 
@@ -84,7 +84,7 @@ impl Command {
             }
             _ if output.is_empty() => CommandResult::Failed(NO_ANSWER.to_owned()),
             0 => CommandResult::Failed(format!("{WRONG_ANSWER}: {output}")),
-            // The first message of dig says most.
+            // The first message of `dig` is the most informative.
             _ => CommandResult::Failed(
                 output.split(';').find(|part| !part.is_empty()).unwrap_or(output).into(),
             ),
@@ -101,7 +101,7 @@ pub(crate) fn build_script(commands: &[Command], timeout_secs: u64) -> String {
     script + "wait\n"
 }
 
-/// The answer to each command of a script; `None` if the output has none.
+/// The result of each command of a script; `None` if the output has none.
 pub(crate) fn parse_results(commands: &[Command], output: &str) -> Vec<Option<CommandResult>> {
     let mut answers = vec![None; commands.len()];
     let parse_line = |line: &str| {

@@ -1,34 +1,34 @@
-//! Where a probe takes place: its nodes, pods, and Services, and the cluster's own addresses.
+//! The topology of a cluster probe: its nodes, pods, and Services, and the addresses of the API server and DNS.
 
 use std::net::{IpAddr, SocketAddr};
 
 /// How many nodes get pods.
 const MAX_NODES: usize = 20;
 
-/// The pods of a node.
+/// The role of each of the two probe pods on a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// Makes the checks. The API server tries to reach it.
+    /// Runs the checks. The API server tries to reach it.
     Client,
     /// Answers the clients.
     Server,
 }
 
-/// A node with pods.
+/// A node with probe pods.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Node {
     /// The name of the node.
     pub name: String,
     /// The node's internal addresses.
     pub addresses: Vec<IpAddr>,
-    /// The Service of its pods, or why there is none.
+    /// The Service of the node's pods, or why there is none.
     pub service: Result<Service, String>,
 }
 
-/// A Service that leads to both pods of a node, each by the port of its [`Role`].
+/// A Service that routes to both pods of a node, each by the port of its [`Role`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Service {
-    /// The cluster addresses of the Service.
+    /// The cluster IPs of the Service.
     pub addresses: Vec<IpAddr>,
     /// The node port that leads to the server.
     pub node_port: Option<u16>,
@@ -48,7 +48,7 @@ pub struct Dns {
 pub struct ProbeTopology {
     /// The nodes. Pods and Services are named by their index here.
     pub nodes: Vec<Node>,
-    /// The Service `kubernetes`. Its version of IP is the cluster's main one.
+    /// The Service `kubernetes`. Its IP family is the cluster's primary one.
     pub api: SocketAddr,
     /// The cluster's DNS.
     pub dns: Option<Dns>,
@@ -69,7 +69,8 @@ impl Role {
         }
     }
 
-    /// The role's port for TCP and UDP. The client has the port of the suite's webhooks: firewalls tell ports apart.
+    /// The role's port for TCP and UDP. The client uses the port of the suite's webhooks, so that the same firewall
+    /// rules apply.
     #[must_use]
     pub fn port(self) -> u16 {
         match self {
@@ -93,7 +94,8 @@ impl Service {
     }
 }
 
-/// All nodes, or some at even distances: the nodes of a pool or zone have similar names.
+/// Chooses the nodes to probe: all, or an evenly spaced sample by name. That covers pools and zones, whose nodes have
+/// similar names.
 #[must_use]
 pub fn sample_nodes<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
     nodes.sort();
@@ -101,7 +103,7 @@ pub fn sample_nodes<T: Ord + Clone>(mut nodes: Vec<T>) -> Vec<T> {
     (0..sample_size).map(|index| nodes[index * nodes.len() / sample_size].clone()).collect()
 }
 
-/// The newest agnhost among the images of a suite, which also has older ones.
+/// The newest version of Kubernetes' test image `agnhost` among a suite's images.
 pub fn agnhost<'a>(images: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let version = |image: &str| -> Option<Vec<u32>> {
         let (_, tag) = image.rsplit('/').next()?.split_once("agnhost")?;

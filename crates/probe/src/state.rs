@@ -1,4 +1,4 @@
-//! What the status of a pod means. Every part of Multibeam that waits for a pod, or explains one, asks here.
+//! Helpers that interpret the JSON status of a pod, for code that waits for a pod or explains its state.
 
 use serde_json::Value;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 pub enum ContainerWaitReason {
     /// The kubelet is still starting the container.
     Starting,
-    /// The node did not get the image, and tries again. A busy registry may give it later.
+    /// The image pull failed and is being retried. A busy registry may recover.
     PullFailed,
     /// The node will never get the image.
     ImageUnusable,
@@ -53,7 +53,7 @@ pub fn is_terminal_pod_phase(phase: &str) -> bool {
     matches!(phase, "Succeeded" | "Failed")
 }
 
-/// Whether a container that has ended for this reason never began to run.
+/// Whether this termination reason means that the container never started.
 #[must_use]
 pub fn is_start_error(reason: &str) -> bool {
     matches!(reason, "StartError" | "ContainerCannotRun")

@@ -1,6 +1,6 @@
-//! Suspicions: checks that keep failing, but not yet for long enough to prove a fault.
+//! Tracks suspicions: cluster probe checks that keep failing, but not yet for long enough to prove a fault.
 //!
-//! A suspicion only explains a spec that is late or has failed. It restricts no cluster.
+//! A suspicion is only used to explain a spec that is late or has failed. It does not affect scheduling.
 
 use std::time::Duration;
 
@@ -9,18 +9,19 @@ use serde::{Deserialize, Serialize};
 use crate::fault::Fault;
 use crate::needs::{Need, UnmetNeed};
 
-/// The most that a slow cluster multiplies the time for which a check has to fail.
+/// The maximum factor by which a slow cluster extends the time for which a check has to fail.
 const MAX_STRETCH: u32 = 3;
 
-/// What a probe suspects at one time. Faults that it has proven are among them.
+/// The problems that a probe currently suspects, including proven ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Suspicions {
-    /// When they last held or were withdrawn, in milliseconds since 1970; `None` if there never were any.
+    /// When the suspicions were last confirmed or withdrawn, in milliseconds since 1970; `None` if there never were
+    /// any.
     pub at: Option<u64>,
-    /// Of pods, nodes, and the network.
+    /// Suspected faults of pods, nodes, and the network.
     pub faults: Vec<Suspicion<Fault>>,
-    /// Of the other requirements of specs.
+    /// Other requirements of specs that are suspected to be unmet.
     pub unmet: Vec<Suspicion<UnmetNeed>>,
     /// Older files have one start time for all suspicions.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -30,9 +31,9 @@ pub struct Suspicions {
 /// One suspected fault or unmet requirement.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Suspicion<T> {
-    /// Since when it has been suspected without a break, in milliseconds since 1970.
+    /// Since when the problem has been suspected continuously, in milliseconds since 1970.
     since: Option<u64>,
-    /// What is suspected.
+    /// The suspected problem.
     #[serde(flatten)]
     pub problem: T,
 }
@@ -87,13 +88,14 @@ fn share_a_node(left: &[String], right: &[String]) -> bool {
 pub enum Certainty {
     /// The check has failed for half of the time that proves it.
     Suspected,
-    /// Load cannot explain it.
+    /// The check has failed for longer than load can explain.
     Proven,
 }
 
 impl Certainty {
-    /// How long a check has to fail. If it waits for a part of the cluster to act, such as kube-proxy, `pod_start` is how
-    /// long the probe's first pod has taken to start: load that delays the kubelet delays the other parts as well.
+    /// How long a check must keep failing to reach this certainty. For a check that waits for a cluster component, such
+    /// as kube-proxy, `pod_start` is the start-up time of the probe's first pod: load that delays the kubelet delays
+    /// other components as well.
     #[must_use]
     pub fn required_failure_time(self, base_threshold: Duration, pod_start: Duration) -> Duration {
         let time_to_prove = (2 * pod_start).clamp(base_threshold, MAX_STRETCH * base_threshold);
@@ -136,7 +138,7 @@ impl Suspicions {
         raised.map(|suspicion| (since(suspicion), suspicion.problem.clone())).collect()
     }
 
-    /// Describes the first suspected fault that the spec with this name cannot pass with.
+    /// Describes the first suspected problem that prevents the named spec from passing.
     #[must_use]
     pub fn blocker_for(&self, spec: &str) -> Option<&str> {
         let faults = self.faults.iter().map(|suspicion| &suspicion.problem);
@@ -145,7 +147,7 @@ impl Suspicions {
     }
 }
 
-/// Describes the first fault, or else the first unmet need, that the spec with this name cannot pass with.
+/// Describes the first fault, or else the first unmet requirement, that prevents the named spec from passing.
 pub fn describe_spec_blocker<'a>(
     spec: &str,
     faults: impl IntoIterator<Item = &'a Fault>,

@@ -1,4 +1,6 @@
-//! The state of a probe that is in progress: which checks there are, and for how long each has failed.
+//! Tracks a cluster probe in progress. The probe runs a client pod and a server pod on some nodes, to check pod
+//! start-up, networking, and DNS. This module records for how long each check has failed, and chooses the next checks.
+//! A [`Path`] identifies a check by its kind, source node, and destination node.
 
 mod plan;
 
@@ -19,29 +21,30 @@ use crate::state::{json_items, status_condition};
 use crate::suspicion::Certainty;
 use plan::Pods;
 
-/// How much of the time between two answers of the API server counts. The rest is the cluster being slow.
+/// The maximum time that counts between two API server responses. Any excess is attributed to a slow cluster.
 const MAX_TICK: Duration = Duration::from_secs(2);
 
-/// How long a command waits at most, in seconds. It begins with one, because a new Service takes a moment.
+/// The maximum timeout of a command. The timeout starts at one second, because a new Service takes a moment.
 const MAX_TIMEOUT_SECS: u64 = 5;
 
-/// How long a command waits at most on a node whose client is too slow to answer itself, in seconds.
+/// The maximum timeout of a command on a node whose client pod is too slow to answer its own request.
 const MAX_SLOW_CLIENT_TIMEOUT_SECS: u64 = 10;
 
 /// How many characters are kept of a check's error message.
 const MAX_MESSAGE_CHARS: usize = 400;
 
-/// The state of all checks of one probe. It learns what the cluster shows, and says what to try next.
+/// The state of all checks of one probe. It is fed the cluster's state, and chooses the next checks.
 #[derive(Debug)]
 pub struct CheckTracker {
+    /// The cluster's probed nodes and network addresses.
     topology: ProbeTopology,
-    /// How long a check has to fail.
+    /// How long a check has to keep failing to count as failed.
     failure_threshold: Duration,
     /// The time during which the API server has answered.
     age: Duration,
-    /// The age at which the pods of the first node ran, or had a reason not to.
+    /// The value of `age` when pods first ran on a node, or were first found to be stuck.
     pod_start: Option<Duration>,
-    /// The least time that commands get, by the index of each node whose client has failed to answer itself.
+    /// The minimum command timeout in seconds, by the index of each node whose client failed to answer its own request.
     slow_client_timeouts: BTreeMap<usize, u64>,
     entries: BTreeMap<Path, Entry>,
     /// The nodes whose pods run, by index.
@@ -60,7 +63,7 @@ struct Entry {
     is_failing: bool,
 }
 
-/// Checks that a client makes at once.
+/// A batch of checks that a client pod runs concurrently.
 #[derive(Debug)]
 pub struct Round {
     node: usize,
@@ -71,7 +74,7 @@ pub struct Round {
 }
 
 impl Round {
-    /// The script for `sh -c`. What it prints goes to [`CheckTracker::record_round_output`].
+    /// The script for `sh -c`. Pass its output to [`CheckTracker::record_round_output`].
     #[must_use]
     pub fn script(&self) -> String {
         build_script(&self.commands, self.timeout_secs)
@@ -79,7 +82,7 @@ impl Round {
 }
 
 impl CheckTracker {
-    /// A board without checks. A check counts as broken when it has failed for `failure_threshold`.
+    /// A tracker without checks. A check counts as failed when it has been failing for `failure_threshold`.
     #[must_use]
     pub fn new(topology: ProbeTopology, failure_threshold: Duration) -> Self {
         let (age, pod_start, slow_client_timeouts, entries, running, serving) = Default::default();
@@ -135,7 +138,7 @@ impl CheckTracker {
         }
     }
 
-    /// How a check stands.
+    /// The current outcome of a check.
     #[must_use]
     pub fn outcome(&self, path: &Path) -> Outcome {
         self.outcome_with(path, Certainty::Proven)
@@ -154,7 +157,8 @@ impl CheckTracker {
         }
     }
 
-    /// Takes the list of the pods, that of their events, and the nodes on which they do not run yet.
+    /// Updates the start and readiness checks from the probe's pods, their events, and the nodes on which they do not
+    /// run yet.
     pub fn see_pods(&mut self, pods: &Value, events: &Value, nodes: &[Value]) {
         for index in 0..self.topology.nodes.len() {
             if let [Some(client), Some(server)] =
@@ -203,7 +207,7 @@ impl CheckTracker {
             }
         };
         self.pod_start.get_or_insert(self.age);
-        // The kubelet has been failing since the beginning, not since it has proved that.
+        // Count the failure from the start of the probe, not from when the kubelet reported it.
         self.set(path(Check::Start), Outcome::Open, &stuck, false).failing_for = self.age;
     }
 
@@ -223,19 +227,19 @@ impl CheckTracker {
         }
     }
 
-    /// Takes the list of the pods, of which the one with this name is left to the scheduler.
+    /// Updates the scheduling check from a pod list. `name` is the pod that kube-scheduler has to place.
     pub fn see_scheduling(&mut self, pods: &Value, name: &str) {
         let Some(pod) = find_by_name(pods, name) else { return };
         let path = Path::at(Check::Schedule, "");
         match status_condition(pod, "PodScheduled") {
             _ if pod["spec"]["nodeName"].is_string() => self.pass(path),
             Value::Null => self.fail(path, Some("nothing happens to a new pod")),
-            // The scheduler works, and may find room later.
+            // The scheduler works, and may find capacity later.
             refusal => self.wait(path, &reason_and_message(refusal)),
         }
     }
 
-    /// Takes the list of the endpoint slices.
+    /// Updates the endpoint checks from a list of EndpointSlices.
     pub fn see_endpoints(&mut self, slices: &Value) {
         for index in Vec::from_iter(self.running.keys().copied()) {
             let node = &self.topology.nodes[index];
@@ -263,7 +267,7 @@ impl CheckTracker {
         self.running.contains_key(&node)
     }
 
-    /// What the client on a node has still to try; `None` if there is nothing at the moment.
+    /// The next checks for the client on a node; `None` if there are none at the moment.
     #[must_use]
     pub fn round(&self, node: usize) -> Option<Round> {
         let mut planned = plan::runnable_checks(&self.topology, &self.running, node);
@@ -280,7 +284,7 @@ impl CheckTracker {
         Some(Round { node, paths, commands, timeout_secs })
     }
 
-    /// Takes the output of a round, which has ended this long after the one before it.
+    /// Records the output of a round, which ended `elapsed` after the previous one.
     #[doc(hidden)]
     pub fn record_round_output(&mut self, round: Round, output: &str, elapsed: Duration) {
         let mut answers = parse_results(&round.commands, output);
@@ -322,7 +326,7 @@ impl CheckTracker {
         })
     }
 
-    /// What is known by now.
+    /// The current results of all checks.
     #[must_use]
     pub fn observations(&self) -> Observations {
         self.observations_with(Certainty::Proven)

@@ -1,4 +1,4 @@
-//! The archives that CI systems and other runners hand out: zip, and tar that is plain or compressed.
+//! Streams the files in archives of test results: zip, and plain or compressed tar.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -11,22 +11,22 @@ use zip::ZipArchive;
 
 use crate::limits::MAX_RUN_FILES;
 
-/// How a zip file begins, and an empty one.
+/// The signatures of a regular and of an empty zip file.
 const ZIP_SIGNATURES: [&[u8; 4]; 2] = [b"PK\x03\x04", b"PK\x05\x06"];
 
-/// The fixed part of a header in a zip file.
+/// The layout of the fixed part of a zip header.
 #[derive(Clone, Copy)]
 struct HeaderLayout {
     size: u8,
-    /// Where it has the lengths of the fields that follow it. The first is the name.
+    /// The offsets at which the lengths of the variable fields are stored. The first field is the name.
     length_offsets: &'static [usize],
 }
 
 const LOCAL_HEADER: HeaderLayout = HeaderLayout { size: 30, length_offsets: &[26, 28] };
 const CENTRAL_HEADER: HeaderLayout = HeaderLayout { size: 46, length_offsets: &[28, 30, 32] };
 
-/// Calls `visit_file` with the path and the content of every regular file in an archive; `display_path` is its name in messages.
-/// Returns false if the file is not an archive.
+/// Calls `visit_file` with the path and content of every regular file in an archive; `display_path` names the archive
+/// in messages. Returns false if the file is not an archive.
 ///
 /// # Errors
 /// When it is damaged, refused, or too large.
@@ -87,8 +87,8 @@ pub fn archive_files(
     Ok(true)
 }
 
-/// The name in the header at an offset of a zip file, and where the header ends. No checksum covers names, but each
-/// is there twice.
+/// The name in the zip header at an offset, and the end of that header. No checksum covers names, but each is stored
+/// twice, so the copies can be compared.
 fn name_at(file: &File, start: u64, header: HeaderLayout) -> io::Result<(Vec<u8>, u64)> {
     let mut fixed = vec![0; header.size.into()];
     file.read_exact_at(&mut fixed, start)?;
@@ -99,7 +99,7 @@ fn name_at(file: &File, start: u64, header: HeaderLayout) -> io::Result<(Vec<u8>
     Ok((name, rest + header.length_offsets.iter().map(length).map(u64::from).sum::<u64>()))
 }
 
-/// The path of an entry with `/` and without `.`; `None` if it leads out of the archive.
+/// Normalizes an entry's path to `/` separators without `.` components; `None` if it escapes the archive.
 fn safe_entry_path(name: &str) -> Option<String> {
     let parts = Vec::from_iter(name.split(['/', '\\']).filter(|part| !matches!(*part, "" | ".")));
     (!name.starts_with(['/', '\\']) && !parts.contains(&"..")).then(|| parts.join("/"))

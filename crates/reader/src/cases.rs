@@ -1,4 +1,5 @@
-//! From the cases in files to tests: their names, what is a retry, and what only repeats another failure.
+//! Converts the cases in result files to tests: normalizes names, merges retries, and marks failures that only repeat
+//! another one.
 
 use std::collections::BTreeMap;
 use std::mem::replace;
@@ -15,15 +16,15 @@ use crate::model::{Role, Test};
 use crate::outcome::Outcome;
 use crate::roster::Roster;
 
-/// How many cases may lie between the end of a subtest and that of the test above it.
+/// How many cases may lie between the end of a subtest and the end of its parent.
 const MAX_LOOKBACK: usize = 1000;
 
-/// What a file says, as far as it could be read.
+/// The results in one file, as far as it could be read.
 #[derive(Debug, Default)]
 pub(crate) struct FileResults {
-    /// Each case, with the number of the suite and class within which it may be retried.
+    /// Each case with its retry scope: a number that identifies its suite and class.
     cases: Vec<(Test, Option<usize>)>,
-    /// The cases and their bytes in the run so far.
+    /// The run's number of cases and their bytes so far, for the limits.
     pub(crate) case_count_and_bytes: (usize, usize),
     pub(crate) started: Option<Timestamp>,
     pub(crate) reported_status: ReportedRunStatus,
@@ -31,14 +32,15 @@ pub(crate) struct FileResults {
     pub(crate) may_hide_specs: bool,
     /// The suites in a JSON report of Ginkgo.
     pub(crate) suites: Vec<SuiteHeader>,
-    /// The first spec in it that is not understood.
+    /// The first spec whose state or type is not recognised.
     pub(crate) unknown_spec: Option<String>,
+    /// The list of specs in the file.
     pub(crate) roster: Roster,
     pub(crate) warnings: Vec<Warning>,
 }
 
 impl FileResults {
-    /// Adds a case. A later pass in the same `scope` is a retry.
+    /// Adds a case. Cases with the same name and `scope` count as attempts of one test.
     pub(crate) fn add(&mut self, test: Test, scope: Option<usize>) -> Result<(), FileError> {
         let text =
             test.printed.as_ref().map(|text| text.failure.text.len() + text.output.text.len());
@@ -62,7 +64,7 @@ impl FileResults {
         Ok(())
     }
 
-    /// Gives a message to the newest cases whose names have this beginning, and that failed without one.
+    /// Sets the failure message of recent cases that failed without one, and whose names start with `prefix`.
     pub(crate) fn fill_missing_messages(&mut self, prefix: &str, text: &str) {
         let newest = self.cases.iter_mut().rev().take(MAX_LOOKBACK);
         for (test, _) in newest.filter(|(test, _)| test.name.starts_with(prefix)) {
@@ -112,10 +114,10 @@ pub(crate) fn is_ginkgo_case(class: &str, name: &str) -> bool {
         || end.is_some_and(|end| end.eq_ignore_ascii_case(b" suite"))
 }
 
-/// The test of a case with this class and name.
+/// Creates a test from a case's class and name.
 pub(crate) fn test_from_case(class: &str, name: &str, outcome: Outcome) -> Test {
     let role = match (class, name) {
-        // The steps of kubetest and kubetest2, and those of OpenShift's jobs, which do not say which of them tests.
+        // Steps of kubetest, kubetest2, and OpenShift jobs. OpenShift does not say which step runs the tests.
         ("e2e.go" | "kubetest2", "Test" | "Node Tests") | ("step graph", _) => Role::Runner,
         ("e2e.go" | "kubetest2", _) => Role::Setup,
         // Ginkgo 1 writes no brackets.
@@ -124,7 +126,7 @@ pub(crate) fn test_from_case(class: &str, name: &str, outcome: Outcome) -> Test 
         _ => Role::Setup,
     };
     let case_name = required_name(name);
-    // The class of a spec is the description of its suite, which JSON reports do not put into names either.
+    // A Ginkgo spec's class is only the suite description. Omit it, so that names match those from JSON reports.
     if role != Role::Test || class.is_empty() || is_ginkgo_case(class, name) {
         return Test::new(without_lists(&case_name).to_owned(), role, outcome);
     }
@@ -132,10 +134,10 @@ pub(crate) fn test_from_case(class: &str, name: &str, outcome: Outcome) -> Test 
     Test { own_name_offset: class.len() + 1, ..Test::new(name, role, outcome) }
 }
 
-/// The tests of a target: those in its JSON reports of Ginkgo, and those in all other files.
+/// Merges a target's tests from Ginkgo JSON reports with those from all other files.
 pub(crate) fn merge_tests(from_reports: Vec<Test>, mut tests: Vec<Test>) -> Vec<Test> {
     if !from_reports.is_empty() && !tests.is_empty() {
-        // A JUnit file beside a report has the same specs, but spells them in another way.
+        // A JUnit file beside a JSON report has the same specs, but spells their names differently.
         let names = BTreeMap::from_iter(
             from_reports.iter().map(|test| (TestKey::of(&test.name), &test.name)),
         );
@@ -166,7 +168,7 @@ fn keep_worse(kept: &mut Test, next: &mut Test) {
     kept.lacks_result = lacks_result;
 }
 
-/// Marks what fails, or is retried, whenever a test below it is. The tests are sorted by name.
+/// Marks parents and runner steps that only failed or flaked because another test did. `tests` must be sorted by name.
 fn mark_derived_failures(tests: &mut [Test]) {
     let failed_or_flaked = |test: &&Test| test.outcome.rank() >= Outcome::Flaked.rank();
     let mut repeats = Vec::new();

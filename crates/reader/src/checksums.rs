@@ -1,5 +1,5 @@
-//! The checksums of a run's files. A run gets them when it has ended, because a plain folder shows no damage by
-//! itself. Runs of earlier versions have none, and then every check passes.
+//! The checksums of a run's files. They are written when the run ends, because corruption in a plain directory is
+//! otherwise undetectable. Runs from earlier versions have none, and pass every check.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -19,10 +19,10 @@ use crate::limits::MAX_SUMMARY_BYTES;
 /// The file with the checksums, in the format of `sha256sum --check`.
 pub const CHECKSUMS_FILE: &str = "checksums.sha256";
 
-/// The copy of the record of the `ginkgo` command that has made a run.
+/// The file with a copy of the recorded outcome of the `ginkgo` command that started the run.
 pub const COMMAND_JOB_FILE: &str = "command.job";
 
-/// Says that a run has ended with an error after its results were written.
+/// The marker file for a run that ended with an error after its results were written.
 pub const ERROR_MARKER_FILE: &str = "job.failed";
 
 /// The checksums of a run.
@@ -42,7 +42,7 @@ impl Checksums {
     pub fn read(run_dir: &Path) -> Result<Self, ReadError> {
         let path = run_dir.join(CHECKSUMS_FILE);
         let bytes = match path.is_file().then(|| read_small(&path, MAX_SUMMARY_BYTES)) {
-            // The run has just been resumed.
+            // Resuming a run deletes the file, which may have happened since the check above.
             Some(Err(_)) if !path.exists() => Vec::new(),
             bytes => bytes.transpose()?.unwrap_or_default(),
         };
@@ -55,8 +55,8 @@ impl Checksums {
         Ok(Self { run_dir: run_dir.to_owned(), files })
     }
 
-    /// Compares the wanted files with their checksums. People leave out logs and snapshots to save space, so a file
-    /// may be missing, unless it [is needed](is_needed).
+    /// Verifies the checksums of the selected files. Users delete logs and snapshots to save space, so a file may be
+    /// missing, unless it [is essential](is_essential_file).
     ///
     /// # Errors
     /// Names the first file that is damaged or missing.
@@ -94,13 +94,14 @@ impl fmt::Display for Checksums {
     }
 }
 
-/// Whether a directory is a run by its checksums. Without its summary, it would be taken for another tool's results.
+/// Whether a directory's checksums list a `run.json`. This identifies a run that has lost that file, and would
+/// otherwise be mistaken for another tool's results.
 #[must_use]
 pub fn checksums_list_run_json(directory: &Path) -> bool {
     Checksums::read(directory).is_ok_and(|checksums| checksums.files.contains_key(RUN_JSON))
 }
 
-/// A JSON file that a run need not have, unless it has a checksum.
+/// Reads and verifies a JSON file of a run. The file is optional, unless it has a checksum.
 pub(crate) fn read_verified_json<T: DeserializeOwned>(
     run_dir: &Path,
     name: &str,
@@ -118,7 +119,7 @@ pub(crate) fn read_verified_json<T: DeserializeOwned>(
     serde_json::from_slice(&bytes).map_err(|error| ReadError::file(&path, error))
 }
 
-/// Whether a run could pass without this file, or seem to have other tests, and nothing else would show it.
+/// Whether losing this file could silently make a run pass, or change its tests.
 #[must_use]
 pub fn is_essential_file(name: &str) -> bool {
     let mut in_plugin = name.split('/').skip_while(|part| *part != PLUGINS).skip(2);

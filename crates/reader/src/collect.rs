@@ -1,4 +1,5 @@
-//! Reads the files of another tool's run as they come, and makes targets of them.
+//! Streams the result files of a run from a tool other than Multibeam, and groups them into targets (configurations
+//! under test).
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -22,30 +23,31 @@ use crate::layout::is_generic_dir;
 use crate::model::{Role, Run, TargetRun, Test};
 use crate::roster::Roster;
 
-/// Gets the directory of a JSON report of Ginkgo, as in [`TargetRun::directories`], and one of its specs.
+/// Called for each spec in a Ginkgo JSON report, with the report's directory as in [`TargetRun::directories`].
 pub type SpecObserver<'a> = &'a mut dyn FnMut(&str, &SpecSummary, &RawValue);
 
-/// What has been read of a run.
+/// Accumulates the results of one run.
 pub(crate) struct ResultCollector<'a, 'o> {
     root: &'a Path,
     observer: Option<SpecObserver<'o>>,
     is_one_target: bool,
-    /// By path below the root.
+    /// Keyed by the path relative to `root`.
     directories: BTreeMap<String, DirectoryResults>,
+    /// The number of cases and their bytes so far, for the limits.
     case_count_and_bytes: (usize, usize),
-    /// The bytes of the rosters so far.
+    /// The total size of the spec lists ([`Roster`]s) so far, for the limits.
     roster_bytes: usize,
     warnings: Vec<Warning>,
 }
 
-/// What the files in a directory say.
+/// The combined results of the files in one directory.
 #[derive(Debug, Default)]
 struct DirectoryResults {
     /// The tests in Ginkgo's reports.
     ginkgo_tests: Vec<Test>,
     /// The tests in files other than Ginkgo's reports.
     tests: Vec<Test>,
-    /// The specs in Ginkgo's reports, and those in other files, which spell them in another way.
+    /// The specs in Ginkgo's reports, and the specs in other files. The two spell names differently.
     rosters: [Roster; 2],
     has_results: bool,
     suites: Vec<SuiteHeader>,
@@ -73,7 +75,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         }
     }
 
-    /// Takes all directories as one target.
+    /// Treats all directories as one target.
     pub(crate) fn treat_as_one_target(&mut self) -> &mut Self {
         self.is_one_target = true;
         self
@@ -171,7 +173,7 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
                 None => ginkgo::collect_results(input, &mut content),
             },
             Format::Log => {
-                // It only adds to the results, so it may be anything. Its specs are not needed.
+                // The log is only supplementary, so read errors are ignored. Its specs are not needed.
                 directory.log =
                     Some(Log { specs: BTreeMap::new(), ..Log::read(input).unwrap_or_default() });
                 return Ok(());
@@ -205,7 +207,8 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
         result
     }
 
-    /// The run with this name. A single target is called `target`. If the run `may_be_running`, it needs no results yet.
+    /// Builds the run. If it has a single target, `target` names it. With `may_be_running`, it need not have results
+    /// yet.
     pub(crate) fn finish(
         self,
         name: String,
@@ -269,8 +272,8 @@ impl<'a, 'o> ResultCollector<'a, 'o> {
     }
 }
 
-/// The directories of each target, and what they say together. The key is their path without folders such as
-/// `artifacts`, or that of their build.
+/// The directories of each target, and their combined results. The key is their path without generic components such as
+/// `artifacts`, or the path of their Prow build.
 fn group_by_target(
     directories: BTreeMap<String, DirectoryResults>,
     is_one_target: bool,
@@ -279,7 +282,7 @@ fn group_by_target(
     let builds = Vec::from_iter(builds.map(|(path, _)| path.clone()));
     let mut groups: BTreeMap<String, (Vec<String>, DirectoryResults)> = BTreeMap::new();
     for (path, mut directory) in directories {
-        // A report has all that the JUnit file beside it has.
+        // A Ginkgo report has everything that the JUnit file beside it has, so errors in that file do not matter.
         if !directory.ginkgo_tests.is_empty() {
             directory.errors.retain(
                 |error| !matches!(error, ReadError::File { path, .. } if path.ends_with(JUNIT)),
@@ -313,7 +316,7 @@ impl DirectoryResults {
         self.has_results |= other.has_results;
         self.suites.extend(other.suites);
         self.may_hide_specs |= other.may_hide_specs;
-        // An old file may have been left in a directory, but not a new one.
+        // Use the latest time, because a directory may contain stale files.
         self.started = self.started.max(other.started);
         self.reported_status =
             std::mem::take(&mut self.reported_status).worst(other.reported_status);
@@ -322,7 +325,7 @@ impl DirectoryResults {
         self.errors.extend(other.errors);
     }
 
-    /// Fills in a target, and what it says about its run.
+    /// Moves the results into `target`, and the run-level data into `run`.
     fn fill_target(self, path: &Path, target: &mut TargetRun, run: &mut Run) {
         let mut status = self.reported_status;
         (target.started, target.suites) = (self.started, self.suites);

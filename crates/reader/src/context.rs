@@ -1,4 +1,5 @@
-//! Reads what a target of Multibeam ran on, and why it leaves specs out.
+//! Reads the context files of a target (a configuration under test), which describe its clusters and the reasons for
+//! skipped specs.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,8 +12,8 @@ use crate::files::{file_name_lossy, read_small};
 use crate::limits::MAX_CONTEXT_BYTES;
 use crate::model::TargetRun;
 
-/// The contexts in the directory of a target, and in those of its shards. They only explain results, so a file that
-/// cannot be read is ignored.
+/// Reads the context files in a target's directory and its shard subdirectories. The files are only informative, so
+/// unreadable ones are ignored.
 pub fn read_contexts(directory: &Path) -> Vec<TargetContext> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     let shards = entries

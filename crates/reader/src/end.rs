@@ -1,4 +1,5 @@
-//! How a run of a target ended.
+//! Determines the final status of a run on one target (configuration under test), from its test outcomes and the status
+//! that its files report.
 
 use std::fmt;
 
@@ -9,16 +10,16 @@ use crate::outcome::Outcome;
 /// How a run of a target ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum End {
-    /// It has not ended.
+    /// The run is still in progress.
     #[default]
     Running,
-    /// It says that it passed, and nothing in it failed.
+    /// The run reports success, and nothing in it failed.
     Passed,
-    /// Tests passed and nothing failed, but its files cannot tell whether others are missing.
+    /// Tests passed and nothing failed, but the result files cannot tell whether tests are missing.
     NoFailure,
     /// A test, a suite node, or a step failed.
     Failed,
-    /// Its results do not tell the whole story. Those that it has count.
+    /// Some results are missing or unreliable. The available results still count.
     Incomplete(Reason),
 }
 
@@ -28,26 +29,26 @@ pub enum End {
 pub enum Reason {
     /// One of the run's files is damaged.
     Unreadable,
-    /// Some of its results are in a format that is not read.
+    /// Some results are in an unsupported format.
     OtherFormat,
     /// The result of a test is not understood.
     NotUnderstood,
-    /// Its output ends while tests are running.
+    /// The run's output ends while tests are running.
     CutOff,
     /// No test has passed or failed.
     NothingRan,
-    /// It says that it failed, and not because of a test. It may say why.
+    /// The run reports a failure that no test caused, with an optional reason.
     OutsideOfTests(Option<String>),
     /// Multibeam did not run everything, and says why.
     NotAllRan(String),
-    /// Nothing tells whether it is the newest run.
+    /// It cannot be determined whether this is the newest run.
     UnknownOrder,
 }
 
-/// What files say about their run, apart from the tests.
+/// The overall status that result files report for their run, independently of the tests.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum ReportedRunStatus {
-    /// Nothing.
+    /// The files report no status.
     #[default]
     Nothing,
     /// It passed.
@@ -63,7 +64,7 @@ pub enum ReportedRunStatus {
 // === impl End ===
 
 impl End {
-    /// The end of a run with these outcomes, each with whether it is that of a test and not of a suite node.
+    /// Determines how a run ended. Each outcome is paired with `true` for a test, or `false` for a suite node.
     pub fn of<'a>(
         status: ReportedRunStatus,
         outcomes: impl IntoIterator<Item = (&'a Outcome, bool)>,
@@ -88,7 +89,7 @@ impl End {
 // === impl ReportedRunStatus ===
 
 impl ReportedRunStatus {
-    /// What the suites in a JSON report of Ginkgo say.
+    /// The combined status of the suites in a Ginkgo JSON report.
     pub fn of_suites<'a>(suites: impl IntoIterator<Item = &'a SuiteHeader>) -> Self {
         let suite_status = |suite: &SuiteHeader| {
             if suite.suite_succeeded {
@@ -100,7 +101,7 @@ impl ReportedRunStatus {
         suites.into_iter().map(suite_status).fold(Self::Nothing, Self::worst)
     }
 
-    /// A suite has failed, with these reasons apart from its tests.
+    /// The status of a failed suite. `reasons` lists causes other than test failures, and may be empty.
     pub(crate) fn failed(reasons: &str) -> Self {
         if reasons.is_empty() {
             return Self::Failed;
@@ -108,7 +109,7 @@ impl ReportedRunStatus {
         Self::Incomplete(Reason::OutsideOfTests(Some(reasons.to_owned())))
     }
 
-    /// What two files say together: the worse of it.
+    /// Combines the statuses of two files by taking the worse one.
     #[must_use]
     pub(crate) fn worst(self, other: Self) -> Self {
         let rank = |status: &Self| match status {

@@ -1,4 +1,4 @@
-//! What cannot be read, and what is read with a doubt.
+//! Errors and warnings from reading test results.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -33,13 +33,13 @@ pub enum ReadError {
     /// A results directory has no such run.
     #[error("no run {}in {}", run.as_ref().map_or_else(String::new, |run| format!("{run} ")), results.display())]
     NoRun { results: PathBuf, run: Option<String> },
-    /// The beginning of an id is not enough.
+    /// A run id prefix is ambiguous.
     #[error("several run ids start with {start}: {}", runs.join(", "))]
     SeveralRuns { start: String, runs: Vec<String> },
     /// A run has not written its files.
     #[error("{}", path.display())]
     NoSummary { path: PathBuf, source: io::Error },
-    /// A run has only the record of what it was meant to have.
+    /// A run has only its plan, `expected.json`, and no results.
     #[doc(hidden)]
     #[error("run {run} {why}")]
     NoResults { run: String, why: NoResultsReason },
@@ -56,15 +56,16 @@ pub enum ReadError {
 #[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NoResultsReason {
-    /// It is over, for this reason.
+    /// The run failed to start, for this reason.
     #[error("did not start: {0}")]
     NotStarted(String),
-    /// Only its hidden files would say more, and they are missing, copied, or belong to another user.
+    /// The run's state cannot be determined, because its state files in `.multibeam` are missing, copied, or owned by
+    /// another user.
     #[error("has no results: it was killed, or is still running elsewhere")]
     Unknown,
 }
 
-/// What is wrong with a file.
+/// Why a result file is invalid.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say what the fields are")]
@@ -93,7 +94,7 @@ pub enum FileError {
     /// It is not a `plugin.json` that this version can use.
     #[error("expected format 1, the name of its directory, and plain names of nodes")]
     Plugin,
-    /// The directory with a plugin's results has none that its definition asks for.
+    /// A plugin's results directory has none of the files that its definition requires.
     #[error("expected a file for the plugin's result-format and result-files")]
     NoResultFile,
     /// One of the [`limits`](crate::limits) is exceeded.
@@ -109,7 +110,7 @@ pub enum FileError {
     Missing,
 }
 
-/// Something that was left out, or is not understood.
+/// A warning about input that was skipped or not understood.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "the messages say what the fields are")]
@@ -120,7 +121,7 @@ pub enum Warning {
     /// A time is not understood.
     #[error("{}: the time {text:?} is not understood, and is ignored", path.display())]
     Time { path: PathBuf, text: String },
-    /// A run says that it begins after tomorrow.
+    /// A run's start time is later than tomorrow.
     #[error("{}: its time is in the future, and is ignored", path.display())]
     Future { path: PathBuf },
     /// A case has a status or an element whose meaning is not known.
@@ -129,13 +130,13 @@ pub enum Warning {
     /// A spec in a JSON report of Ginkgo has a state or a type whose meaning is not known.
     #[error("{}: the state or type of {name:?} is not understood", path.display())]
     Spec { path: PathBuf, name: String },
-    /// Lines between the events of `go test -json` are something else.
+    /// The output of `go test -json` contains lines that are not events.
     #[error("{}:{line}: lines that are not events of `go test -json` are left out", path.display())]
     Lines { path: PathBuf, line: u64 },
-    /// A file has results in a format that is not read, such as NUnit's.
+    /// A file has results in an unsupported format, such as NUnit's.
     #[error("{} is left out: expected JUnit's <testsuite>, found {found}", path.display())]
     Format { path: PathBuf, found: String },
-    /// A file is a JSON report that is not read.
+    /// A file is an unsupported JSON report.
     #[error("{} is left out: expected JUnit, found the JSON of {tool}", path.display())]
     Json { path: PathBuf, tool: &'static str },
     /// A link looks like a run or its results.
@@ -150,12 +151,12 @@ pub enum Warning {
     /// A directory looks like a run or a target, but has no file with tests.
     #[error("{} has no results of tests", path.display())]
     Empty { path: PathBuf },
-    /// What is taken for targets may be runs.
+    /// The directories that were interpreted as targets may actually be runs.
     #[error(
         "each of {targets} targets has a single run, such as {run:?} (hint: expected TARGET/RUN or RUN/TARGET, with a number or date as RUN)"
     )]
     Layout { targets: usize, run: String },
-    /// Only the times of folders tell the order of a target's runs.
+    /// A target's runs can only be ordered by the modification times of their directories.
     #[error(
         "runs of {target} have no time in their files and no number in their names, so they are ordered by \
          the modification times of their directories"
@@ -172,7 +173,7 @@ impl ReadError {
         Self::File { path: path.to_owned(), source: source.into() }
     }
 
-    /// What the user can do.
+    /// A suggestion for fixing the error.
     #[must_use]
     pub fn hint(&self) -> Option<&'static str> {
         Some(match self {

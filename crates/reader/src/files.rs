@@ -20,20 +20,19 @@ pub(crate) fn is_empty_file(path: &Path) -> bool {
     path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0)
 }
 
-/// Reads a whole file, unless it has more than `max_bytes` bytes.
+/// Reads a whole file, unless it is larger than `max_bytes`.
 ///
 /// # Errors
 /// When it cannot be read, or is larger.
 pub fn read_small(path: &Path, max_bytes: u64) -> Result<Vec<u8>, ReadError> {
     let file = File::open(path).map_err(ReadError::io(path))?;
-    // A pipe has no length.
+    // A pipe reports a length of 0, so the read itself must be limited too.
     let length = file.metadata().map_err(ReadError::io(path))?.len();
     let bytes = if length <= max_bytes { read_at_most(file, max_bytes) } else { Ok(None) };
     let too_large = || ReadError::file(path, FileError::Limit { most: max_bytes, what: "bytes" });
     bytes.map_err(ReadError::io(path))?.ok_or_else(too_large)
 }
 
-/// When a file or directory was changed.
 pub(crate) fn modification_time(path: &Path) -> Option<Timestamp> {
     let since_epoch = fs::metadata(path).ok()?.modified().ok()?.duration_since(UNIX_EPOCH).ok()?;
     i64::try_from(since_epoch.as_nanos()).ok().map(Timestamp)
@@ -44,24 +43,25 @@ pub(crate) fn file_name_lossy(path: &Path) -> std::borrow::Cow<'_, str> {
     path.file_name().unwrap_or_default().to_string_lossy()
 }
 
-/// Whether a file or directory is passed over: what is hidden, Sonobuoy's copies of what its plugins print, and the
-/// logs of specs that ran again.
+/// Whether to skip a file or directory: hidden entries, Sonobuoy's copies of plugin output, and the logs of retried
+/// specs.
 pub(crate) fn is_ignored_entry(name: &str) -> bool {
     name.starts_with('.') && !is_generic_dir(name) || ["podlogs", CONFIRM_DIRECTORY].contains(&name)
 }
 
-/// What a directory has, each by name.
+/// The relevant entries of a directory, sorted by name.
 #[derive(Debug, Default)]
 pub(crate) struct Listing {
-    /// Files that may be results, by their names.
+    /// Files whose names suggest results.
     pub(crate) files: Vec<PathBuf>,
     pub(crate) archives: Vec<PathBuf>,
     pub(crate) directories: Vec<PathBuf>,
-    /// Whether it has anything at all.
+    /// Whether the directory has any entry that is not ignored.
     pub(crate) has_entries: bool,
 }
 
-/// Lists a directory at this depth.
+/// Lists a directory that is `depth` levels below the search root. Links and subdirectories beyond the depth limit are
+/// skipped.
 pub(crate) fn list_directory(
     directory: &Path,
     depth: usize,
@@ -101,7 +101,7 @@ pub(crate) fn list_directory(
     Ok(listing)
 }
 
-/// The files in a listed directory and below it that may be results, by path.
+/// The possible result files in a listed directory and its subdirectories, sorted by path.
 pub(crate) fn result_files_under(
     top: Listing,
     warnings: &mut Vec<Warning>,

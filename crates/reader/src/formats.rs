@@ -1,8 +1,8 @@
-//! The formats of files with results.
+//! Detects the format of a test result file.
 //!
-//! The content of a file decides what it is, whatever it is called: XML with a `<testsuite>`, a JSON report of Ginkgo,
-//! or the events of `go test -json`. Only a name such as `junit_01.xml` makes other content an error. Files may be in
-//! UTF-8 or UTF-16.
+//! The content decides, whatever the file is called: XML with a `<testsuite>`, a Ginkgo JSON report, or the events of
+//! `go test -json`. Other content is an error only under a name such as `junit_01.xml`. Files may be in UTF-8 or
+//! UTF-16.
 
 pub mod ginkgo;
 pub(crate) mod go;
@@ -17,13 +17,13 @@ use encoding_rs_io::DecodeReaderBytesBuilder;
 use multibeam_files::read_head;
 use multibeam_results::layout::{LOG, REPORT};
 
-/// How many bytes tell the format.
+/// How many leading bytes are used to detect the format.
 const HEAD_BYTES: u64 = 16 << 10;
 
-/// How many bytes tell the format if Go lists the modules that it downloads before its first event.
+/// How many leading bytes are used if Go prints module downloads before its first event.
 const LONG_HEAD_BYTES: u64 = 1 << 20;
 
-/// What a file is.
+/// The detected format of a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
     Junit,
@@ -35,14 +35,14 @@ pub(crate) enum Format {
     ProwStarted,
     /// Prow's `finished.json`
     ProwFinished,
-    /// Results that are not read: the name of their format, or their root element.
+    /// Unsupported results: the name of their format, or their root element.
     Unsupported(String),
     /// The JSON report of this tool. It is not read, and mostly repeats a JUnit file.
     UnsupportedJson(&'static str),
     Unrelated,
 }
 
-/// Whether a file with this name is looked at.
+/// Whether a file with this name should be inspected.
 pub(crate) fn may_be_results(name: &str) -> bool {
     let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
     let extensions = ["xml", "json", "jsonl", "ndjson", "out", "log", "txt", "trx", "tap"];
@@ -54,7 +54,7 @@ fn is_gzipped_junit(name: &str) -> bool {
     name.starts_with("junit") && name.ends_with(".xml.gz")
 }
 
-/// Whether only results have this name, so that other content is damage.
+/// Whether only result files have this name, so that other content means corruption.
 pub(crate) fn is_reserved_result_name(name: &str) -> bool {
     let is_junit = name == "junit.xml" || name.starts_with("junit_") || name.starts_with("TEST-");
     is_junit && name.ends_with(".xml") || name == LOG
@@ -65,7 +65,7 @@ pub(crate) fn is_kubernetes_result_name(name: &str) -> bool {
     name.starts_with("junit") && name.ends_with(".xml") || ["test.xml", LOG].contains(&name)
 }
 
-/// The format of a file, and its content in UTF-8. A file that the user has named is taken for what its ending says.
+/// Detects a file's format, and returns its content as UTF-8. If the user named the file, its extension is trusted.
 pub(crate) fn detect_and_decode<R: Read>(
     name: &str,
     is_named_by_user: bool,
@@ -83,7 +83,7 @@ pub(crate) fn detect_and_decode<R: Read>(
         is_named_by_user || is_reserved_result_name(name),
         &String::from_utf8_lossy(&head),
     );
-    // The encoding that it declares is not the one that it has by now.
+    // Blank out the XML declaration, whose encoding is wrong after transcoding.
     if head.starts_with(b"<?xml")
         && let Some(end) = head.iter().position(|byte| *byte == b'>')
     {
@@ -138,7 +138,7 @@ fn detect_format(name: &str, expects_results: bool, head: &str) -> Format {
     }
 }
 
-/// The tool whose JSON report begins like this.
+/// Identifies the tool that wrote an unsupported JSON report, from its start.
 fn unsupported_json_tool(head: &str) -> Option<&'static str> {
     const KEYS: [(&str, [&str; 3]); 5] = [
         ("Jest or Vitest", ["numFailedTests", "numPassedTests", "numTotalTestSuites"]),
@@ -152,7 +152,7 @@ fn unsupported_json_tool(head: &str) -> Option<&'static str> {
     matched.map(|(tool, _)| *tool)
 }
 
-/// Whether XML with another root than JUnit's has results of tests, and not settings with the same elements.
+/// Whether XML with a non-JUnit root holds test results, rather than configuration that uses the same elements.
 fn has_other_results(root: &str, head: &str) -> bool {
     match root {
         // NUnit 2 and 3, xUnit.net, Visual Studio, and TestNG

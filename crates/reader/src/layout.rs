@@ -1,20 +1,20 @@
-//! What the path of results says if their files do not: the run and the target.
+//! Infers the names of a run and its target (the configuration under test) from the path of test results, for files
+//! that do not contain these names.
 
 use std::path::{Path, PathBuf};
 
 use crate::time;
 
-/// The words of which the names of folders are made that only hold results, such as `_artifacts` or `test-results`.
+/// The words that make up generic directory names, such as `_artifacts` or `test-results`.
 const GENERIC_DIR_WORDS: &str = "artifact artifacts build failsafe ginkgo junit log logs out output outputs report \
     reports result results surefire target test testlogs testresults tests xml";
 
 /// The words before the number of a run.
 const RUN_WORDS: &str = "attempt build ci day job night nightly pipeline run week";
 
-/// The endings of archives.
 pub(crate) const ARCHIVE_EXTENSIONS: [&str; 5] = [".tar.gz", ".tgz", ".tar", ".tar.zst", ".zip"];
 
-/// Archives that cannot be read. One that is named like a run counts as a broken run.
+/// An unsupported archive that is named like a run counts as a broken run.
 pub(crate) const UNSUPPORTED_ARCHIVE_EXTENSIONS: [&str; 3] = [".tar.xz", ".tar.bz2", ".7z"];
 
 /// The run and the target of some results.
@@ -24,13 +24,13 @@ pub(crate) struct InferredNames {
     pub(crate) path: PathBuf,
     pub(crate) run: String,
     pub(crate) target: String,
-    /// The name above the run, if the target is below it.
+    /// The name of the run's parent directory, in the layout `JOB/RUN/TARGET`.
     pub(crate) job: Option<String>,
 }
 
-/// The names for a directory with results, an archive, or a file that is a run. `root` is where the search began.
+/// Infers the names for a results directory, an archive, or a single-file run. `root` is the root of the search.
 ///
-/// The layout is `TARGET/RUN` or `RUN/TARGET`. Folders such as `artifacts` below them do not count.
+/// The layout is `TARGET/RUN` or `RUN/TARGET`. Generic subdirectories such as `artifacts` are ignored.
 pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
     let ancestors: Vec<&Path> = path.ancestors().collect();
     let name = |level: usize| {
@@ -47,7 +47,7 @@ pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
         .count()
         .saturating_sub(1);
     let deepest_named = (0..ancestors.len()).find(|level| !is_generic(*level)).unwrap_or_default();
-    // Names above the root say little: only the last two count.
+    // Names above the root are unreliable, so only the two deepest non-generic levels may come from there.
     let run_level =
         (deepest_named..root_level.max(deepest_named + 2)).find(|level| is_run_name(&name(*level)));
     // In `2026-12-01/job-1`, both could be the run.
@@ -77,7 +77,7 @@ pub(crate) fn infer_names(path: &Path, root: &Path) -> InferredNames {
     }
 }
 
-/// The last part of a path, without the ending of a file.
+/// The last component of a path, without a known file extension.
 pub(crate) fn name_without_extension(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     let mut extensions = ARCHIVE_EXTENSIONS
@@ -87,7 +87,7 @@ pub(crate) fn name_without_extension(path: &Path) -> String {
     extensions.find_map(|extension| name.strip_suffix(extension)).unwrap_or(&name).to_owned()
 }
 
-/// Whether a folder is named after what it holds, and not after a run or a target.
+/// Whether a directory has a generic name such as `artifacts`, rather than the name of a run or target.
 pub(crate) fn is_generic_dir(name: &str) -> bool {
     let mut words = name.split(['-', '_', '.', ' ']).filter(|word| !word.is_empty()).peekable();
     words.peek().is_some() && words.all(|word| is_among(GENERIC_DIR_WORDS, word))
@@ -103,7 +103,7 @@ pub(crate) fn is_run_name(name: &str) -> bool {
     is_numbered || is_commit(name) || time::parse_from_name(name).is_some()
 }
 
-/// Whether `name` is the hash of a commit, or its beginning.
+/// Whether `name` is a full or abbreviated commit hash.
 pub(crate) fn is_commit(name: &str) -> bool {
     name.len() >= 7
         && name.bytes().all(|byte| byte.is_ascii_hexdigit())

@@ -13,11 +13,12 @@
 //! # Ok(()) }
 //! ```
 //!
-//! [`read`] takes the path of one run: a run of Multibeam, a Sonobuoy archive, a folder of Hydrophone or Prow, or a
-//! single file of JUnit, of Ginkgo's JSON, or of `go test -json`. [`find`] takes a tree of many runs, and gives a
-//! [`RunLocation`] for each. Both lead to a [`Run`], which has a [`TargetRun`] for each target, and these have the [`Test`]s.
+//! [`read`] takes the path of one run: a Multibeam run, a Sonobuoy archive, a Hydrophone or Prow directory, or a single
+//! file of JUnit, Ginkgo JSON, or `go test -json`. [`find`] takes a tree of many runs, and returns a [`RunLocation`]
+//! for each. Both lead to a [`Run`], which has a [`TargetRun`] with the [`Test`]s of each target (configuration under
+//! test).
 //!
-//! Every judgement is made in one place, so that all who show results agree:
+//! Results are interpreted only here, so that all commands and reports agree:
 //!
 //! | question | answer |
 //! |---|---|
@@ -26,14 +27,14 @@
 //! | Which run is newer? | [`order`] |
 //! | What is a retry, and what only repeats another failure? | [`Test::outcome`], [`Role`] |
 //! | How did a run end? | [`End::of`] |
-//! | Is a failure steady, flaky, new, or fixed? | [`trend`] |
+//! | Is a failure consistent, flaky, new, or fixed? | [`trend`] |
 //!
-//! Nothing is left out silently. What is not understood is in [`Run::warnings`]. A file that cannot be read is in
+//! Nothing is omitted silently. Unrecognised content is listed in [`Run::warnings`]. A file that cannot be read is in
 //! [`Run::errors`], and its target is [incomplete](End::Incomplete).
 //!
-//! Files are read once, as streams, within the [`limits`]. The crate prints nothing, writes only what it is asked to
-//! unpack, follows no link below the path that it is given, and reads no clock. `multibeam verify` does not use it: that reads JUnit files as
-//! strictly as the CNCF's bot does.
+//! Files are read once, as streams, within the [`limits`]. The crate prints nothing, writes only when asked to unpack,
+//! follows no link below the given path, and reads no clock. `multibeam verify` does not use it, because it must read
+//! JUnit files as strictly as the CNCF's bot does.
 
 mod archive;
 mod cases;

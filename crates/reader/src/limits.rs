@@ -1,4 +1,5 @@
-//! How much is accepted. Archives and XML have [the limits of `verify`](multibeam_conformance::limits) besides.
+//! Upper limits for reading test results. Archives and XML are also subject to [the limits of
+//! `verify`](multibeam_conformance::limits).
 
 pub use crate::compat::limits_names::*;
 
@@ -29,13 +30,14 @@ pub const MAX_RUN_FILES: usize = 100_000;
 /// Levels of directories that are searched.
 pub const MAX_SEARCH_DEPTH: usize = 24;
 
-/// Earlier runs that tell since when a spec fails.
+/// Earlier runs that are read to find out when a spec started failing.
 pub const EARLIER_RUNS: usize = 10;
 
 /// Bytes of the reports of all earlier runs that are read.
 pub const EARLIER_BYTES: u64 = 512 << 20;
 
-/// Bytes of the names of all specs of a run, with those that did not run. Beyond it, no spec counts as left out.
+/// Bytes of the names of all specs of a run, including those that did not run. Beyond it, no spec is reported as
+/// omitted.
 pub(crate) const MAX_ROSTER_BYTES: usize = 128 << 20;
 
 /// Bytes that are kept of the reason why a spec skipped itself.

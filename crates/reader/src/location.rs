@@ -1,4 +1,4 @@
-//! Reads the test results in one place: a directory, an archive, or a file.
+//! Reads the test results of one run from a directory, an archive, or a file.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader};
@@ -22,25 +22,25 @@ use crate::time::TIME_ZONE_TOLERANCE;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct RunLocation {
-    /// Its real path.
+    /// The canonical path.
     pub path: PathBuf,
-    /// What it is.
+    /// The layout of the results.
     pub kind: RunLocationKind,
     /// The name of the run, unless its files have one.
     pub run: String,
-    /// The name of the target, unless its files have one, or there are several.
+    /// The name of the target (configuration under test). Ignored if the files name a target, or contain several.
     pub target: String,
-    /// The files that may have results. The place needs to be read again only if one of them changes.
+    /// The files that may have results. The run needs to be read again only if one of them changes.
     pub files: Vec<PathBuf>,
 }
 
-/// What a [`RunLocation`] is.
+/// The layout of the results at a [`RunLocation`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum RunLocationKind {
-    /// A run of Multibeam.
+    /// One of Multibeam's own runs.
     Own,
-    /// A build of Prow, or what `multibeam export` has written.
+    /// A Prow build, or the output of `multibeam export`.
     Build,
     /// An unpacked archive of Sonobuoy.
     Plugins,
@@ -50,8 +50,8 @@ pub enum RunLocationKind {
     File,
 }
 
-/// Reads one run: a directory, an archive, or a file. Each directory with results is a target, together with folders
-/// such as `artifacts` below it. A build of Prow is one target. Times that are far after `now` are not believed.
+/// Reads one run from a directory, an archive, or a file. Each directory with results is a target, together with
+/// generic subdirectories such as `artifacts`. A Prow build is one target. Times far after `now` are ignored.
 ///
 /// # Errors
 /// When it has no results, or cannot be read at all. [`Run::errors`] has single files that cannot be read.
@@ -59,7 +59,8 @@ pub fn read(path: &Path, now: Timestamp) -> Result<Run, ReadError> {
     read_observed(path, now, None)
 }
 
-/// Like [`read`]. The observer gets each spec in the JSON reports of another tool's run, as it is in the file.
+/// Reads one run like [`read`]. For runs of other tools, `observer` also receives the raw JSON of each spec in a Ginkgo
+/// report.
 ///
 /// # Errors
 /// As [`read`].
@@ -85,7 +86,7 @@ pub fn read_observed(
     Ok(sanitize_times(run, path, now))
 }
 
-/// The run without times that are in the future. Such a run would be the newest one for good.
+/// Discards start times in the future, which would make the run the newest forever, and sets the modification time.
 fn sanitize_times(mut run: Run, path: &Path, now: Timestamp) -> Run {
     let is_future = |time: &Option<Timestamp>| {
         time.is_some_and(|time| time.0.saturating_sub(TIME_ZONE_TOLERANCE) > now.0)
@@ -100,7 +101,7 @@ fn sanitize_times(mut run: Run, path: &Path, now: Timestamp) -> Run {
 }
 
 impl RunLocation {
-    /// Reads the run in this place. Times that are far after `now` are not believed.
+    /// Reads the run. Times far after `now` are ignored.
     ///
     /// # Errors
     /// As [`read`].
@@ -119,11 +120,11 @@ impl RunLocation {
         Ok(Run { written: self.written(now), ..sanitize_times(run, &self.path, now) })
     }
 
-    /// What stands for a place that cannot be read: a run without tests, so that nobody takes the run before it for the
-    /// newest. An archive of other things has no target, unless it is named like a run, or empty.
+    /// A placeholder run without tests for an unreadable location, so that the previous run is not mistaken for the
+    /// newest. An unrelated archive gets no target, unless it is empty or named like a run.
     #[must_use]
     pub fn unreadable(&self, error: ReadError, now: Timestamp) -> Run {
-        // Such archives often have links, for which they are refused.
+        // Unrelated archives often contain links, and are rejected for that reason.
         let is_unrelated = matches!(
             error,
             ReadError::NoTests { .. } | ReadError::Archive(InputError::Entry { .. })
@@ -144,14 +145,15 @@ impl RunLocation {
         Run { id, name, written: self.written(now), targets, errors: vec![error], ..Run::default() }
     }
 
-    /// When the place was changed, but not after `now`. A run that has only a log yet lives as long as that grows.
+    /// The modification time, capped at `now`. A run that only has a log so far uses the log's time, so it counts as
+    /// active while the log grows.
     #[must_use]
     pub fn written(&self, now: Timestamp) -> Option<Timestamp> {
         let log = self.files.first().filter(|_| self.files.iter().all(|file| file.ends_with(LOG)));
         modification_time(log.unwrap_or(&self.path)).map(|time| Timestamp(time.0.min(now.0)))
     }
 
-    /// The SHA-256 of the place's results in hex, which is the same for every copy of them.
+    /// The SHA-256 of the result files in hex, which is the same for every copy of them.
     ///
     /// # Errors
     /// When a file cannot be read.

@@ -1,4 +1,4 @@
-//! What the files of a run say.
+//! The tool-independent data model for test results: runs, their targets, and their tests.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -19,25 +19,25 @@ use crate::roster::Roster;
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Run {
-    /// What tells it from all other runs: Multibeam's id, or else its path.
+    /// A unique identifier: Multibeam's run id, or else the run's path.
     pub id: String,
-    /// What it is called among the runs of its targets: Multibeam's id, or the number of a build.
+    /// The display name: Multibeam's run id, or the build number.
     pub name: String,
     /// When it started, if its files say so.
     pub started: Option<Timestamp>,
-    /// When its folder or file was changed. That may only be when it was copied.
+    /// The modification time of its directory or file, which may only be the time of a copy.
     pub written: Option<Timestamp>,
-    /// Whether it only repeats the failures of another run, or runs its specs several times.
+    /// Whether the run only retries another run's failed specs, or runs its specs several times.
     pub is_rerun: bool,
     /// Its targets.
     pub targets: Vec<TargetRun>,
     /// Files that cannot be read. Their targets are incomplete.
     pub errors: Vec<ReadError>,
-    /// What else was left out, or is not understood.
+    /// Input that was skipped or not understood.
     pub warnings: Vec<Warning>,
 }
 
-/// A target in a run.
+/// The results of one target (a configuration under test) in a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TargetRun {
@@ -47,27 +47,29 @@ pub struct TargetRun {
     pub labels: BTreeMap<String, String>,
     /// When it started, if its files say so.
     pub started: Option<Timestamp>,
-    /// How long it took, if they say so.
+    /// Its duration, if known.
     pub took: Option<Duration>,
     /// How it ended.
     pub end: End,
-    /// Its tests, by name. Each is there once. Specs that Ginkgo did not select are absent.
+    /// Its tests, sorted by name, without duplicates. Specs that Ginkgo did not select are absent.
     pub tests: Vec<Test>,
     /// The version of the suite, or of what was tested.
     pub version: Option<String>,
-    /// What else can differ from run to run and break tests. A list has an item in each line.
+    /// Other environment details that can change between runs and break tests. List values have one item per line.
     pub facts: BTreeMap<String, String>,
     /// The directories with its results, below the path of the run.
     pub directories: Vec<String>,
     /// The settings of its suites, if it is another tool's run with JSON reports of Ginkgo.
     pub suites: Vec<SuiteHeader>,
-    /// Whether a JUnit file of a suite with `--fail-fast` has skipped specs. Those after the failure look unselected.
+    /// Whether specs that never ran may look unselected. This happens in the JUnit file of a suite that `--fail-fast`
+    /// stopped.
     #[doc(hidden)]
     pub may_hide_specs: bool,
     /// All specs of its suites, also those that did not run.
     #[doc(hidden)]
     pub roster: Roster,
-    /// What its run has recorded for a gate.
+    /// The metadata that the run recorded for `multibeam grid --gate`, which decides from the test history whether a CI
+    /// job passes.
     #[doc(hidden)]
     pub recorded: Option<TargetRunMetadata>,
 }
@@ -79,16 +81,16 @@ pub struct Test {
     /// Its name, which depends on no other test. Tests that are not Ginkgo's have their class or Go package in front:
     /// `pkg/a.TestNew`. Suite nodes have their type in brackets.
     pub name: String,
-    /// What it is.
+    /// Whether it is a real test, a set-up step, or a wrapper around tests.
     pub role: Role,
-    /// How it ended. A pass after a failure is a retry only within one suite and class of one file: elsewhere it may
-    /// be another machine or browser, and the worst outcome counts.
+    /// How the test ended. A pass after a failure counts as a retry only within one suite and class of one file.
+    /// Otherwise the two results may come from different machines or browsers, so the worse one counts.
     pub outcome: Outcome,
     /// How often it ran.
     pub attempts: u32,
     /// How long it ran.
     pub took: Option<Duration>,
-    /// What stands in the place of its duration, if that is not understood.
+    /// The raw duration text, if it could not be parsed.
     pub unread_time: Option<Box<str>>,
     /// The text of its failure and its output, if it failed and the file has them beside the message.
     pub printed: Option<Box<FailedCaseText>>,
@@ -97,11 +99,11 @@ pub struct Test {
     /// Whether it, or a spec with the same name, was kept from running.
     #[doc(hidden)]
     pub lacks_result: bool,
-    /// Where its own name begins in `name`.
+    /// The offset in `name` after the class or package prefix.
     pub(crate) own_name_offset: usize,
 }
 
-/// What a [`Test`] is.
+/// The kind of a [`Test`], which decides whether its outcome counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Role {
@@ -127,7 +129,7 @@ impl Run {
     }
 }
 
-/// The outcomes of runs, for comparing them. Those without a time get one that [puts them in order](crate::order).
+/// Reduces runs to their outcomes, for comparison. A run without a start time is assigned a [sort time](crate::order).
 #[must_use]
 pub fn comparable(runs: Vec<Run>) -> Vec<outcomes::Run> {
     let slots = runs.iter().map(|run| Slot {
@@ -148,7 +150,7 @@ pub fn comparable(runs: Vec<Run>) -> Vec<outcomes::Run> {
 // === impl TargetRun ===
 
 impl TargetRun {
-    /// Whether it shows which tests were not selected, and which are gone.
+    /// Whether the results are complete enough to distinguish unselected tests from deleted ones.
     #[doc(hidden)]
     #[must_use]
     pub fn is_complete(&self) -> bool {
@@ -203,13 +205,13 @@ impl Test {
         self.name.get(self.own_name_offset..).unwrap_or(&self.name)
     }
 
-    /// The name of the test above it, if it is a subtest of Go.
+    /// The name of the parent test, if this is a Go subtest.
     #[must_use]
     pub fn parent(&self) -> Option<&str> {
         self.ancestors().next()
     }
 
-    /// The names of all tests above it, the nearest first.
+    /// The names of all parent tests, the nearest first.
     pub(crate) fn ancestors(&self) -> impl Iterator<Item = &str> {
         let short_name = self.own_name();
         // Elsewhere a slash is just text, as in `GET /users`.
@@ -220,7 +222,7 @@ impl Test {
         slashes.map(|(at, _)| &self.name[..self.name.len() - short_name.len() + at])
     }
 
-    /// Whether the test failed, and that counts.
+    /// Whether the test failed, other than by repeating another test's failure.
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.role != Role::Repeat && self.outcome.failed() == Some(true)

@@ -1,7 +1,7 @@
-//! Which run is newer.
+//! Orders test runs chronologically.
 //!
-//! The time in a run's files decides. A run without one is placed among the others of its target by the number or date
-//! in its name. The time of its folder may only be when it was copied, so that decides last.
+//! The start time in a run's files decides. A run without one is ordered among its target's runs by the number or date
+//! in its name. The directory's modification time is the last resort, because copying changes it.
 
 use std::collections::BTreeMap;
 
@@ -11,33 +11,33 @@ pub use crate::compat::order_names::*;
 use crate::layout::is_commit;
 use crate::time;
 
-/// What is known about when a run of a target was.
+/// The information that is used to order a run of a target.
 #[derive(Clone, Copy, Debug)]
 pub struct Slot<'a> {
     /// The name of the target.
     pub target: &'a str,
     /// The name of the run.
     pub run: &'a str,
-    /// The time in its files.
+    /// The start time in its files.
     pub started: Option<Timestamp>,
-    /// The time of its folder.
+    /// The modification time of its directory.
     pub written: Option<Timestamp>,
 }
 
-/// The place of a run in time.
+/// The time by which a run is sorted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RunSortTime {
     /// When it started, or a time that puts it in the right order.
     pub time: Timestamp,
-    /// Whether nothing but the time of its folder says so.
+    /// Whether the order relies only on the directory's modification time.
     pub is_guess: bool,
 }
 
-/// A time for each of these runs.
+/// Assigns a sort time to each run.
 #[must_use]
 pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
     let initial_time = |slot: &Slot<'_>| {
-        // No run was written before it began.
+        // Ignore a date in the name that is well after the modification time.
         let is_past = |at: &Timestamp| {
             slot.written.is_none_or(|written| at.0 - time::TIME_ZONE_TOLERANCE < written.0)
         };
@@ -46,7 +46,8 @@ pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
         RunSortTime { time: start_time.or(slot.written).unwrap_or(Timestamp(0)), is_guess }
     };
     let mut sort_times: Vec<RunSortTime> = slots.iter().map(initial_time).collect();
-    // A date and a number cannot be compared.
+    // Group the runs by target and by how many numbers their names contain, because a date cannot be compared with a
+    // build number.
     let mut comparable_runs: BTreeMap<(&str, usize), Vec<_>> = BTreeMap::new();
     for (at, slot) in slots.iter().enumerate() {
         let numbers = numbers(slot.run);
@@ -76,7 +77,7 @@ pub fn times(slots: &[Slot<'_>]) -> Vec<RunSortTime> {
     sort_times
 }
 
-/// What runs are sorted by, the oldest first: their time in nanoseconds, and then their name, with 9 before 10.
+/// The sort key of a run, oldest first: its time in nanoseconds, and then its name, with 9 before 10.
 #[must_use]
 pub fn key(time: i64, run: &str) -> impl Ord + '_ {
     (time, numbers(run), run)
@@ -94,7 +95,7 @@ fn numbers(run: &str) -> Vec<u64> {
 mod tests {
     use super::*;
 
-    /// The names in order. Each run has a name, the time in its files, and that of its folder.
+    /// Sorts runs, given as name, start time, and modification time, and returns their names.
     fn sorted(runs: &[(&'static str, Option<i64>, i64)]) -> Vec<&'static str> {
         let slots = Vec::from_iter(runs.iter().map(|(run, started, written)| Slot {
             target: "t",

@@ -18,7 +18,7 @@ pub enum Outcome {
     },
     /// It skipped itself, is pending, or was not run. This counts neither as passed nor as failed.
     Skipped,
-    /// A cancel interrupted it. This says nothing about it either.
+    /// A cancel interrupted it. This counts neither as passed nor as failed.
     Interrupted,
 }
 

@@ -1,4 +1,4 @@
-//! Only the outcomes of tests, as plain data: the input of comparisons and histories.
+//! A reduced model of runs with only their test outcomes, as input for comparisons and histories.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub struct Run {
     pub targets: Vec<Target>,
 }
 
-/// A target and the outcomes of its specs.
+/// A target (a configuration under test) and the outcomes of its specs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Target {
     /// Its name, unique in its run. The same name in an earlier run means the same target.
@@ -31,14 +31,14 @@ pub struct Target {
     pub labels: BTreeMap<String, String>,
     /// The outcomes of specs and suite nodes, by full text. Specs that were not selected are absent.
     pub specs: BTreeMap<String, Outcome>,
-    /// Which of these are suite nodes, such as the before-suite, and not specs. They count only if they
-    /// failed.
+    /// The keys of `specs` that are suite nodes, such as `BeforeSuite`. They count only if they failed.
     pub suite_nodes: BTreeSet<String>,
     /// How long the specs ran, as far as it is known. The comparison ignores this.
     pub took: BTreeMap<String, Duration>,
 }
 
-/// The specs that were lost with a process, worker, or cluster, and had no attempt left. They have single spaces.
+/// The specs that were lost with a process, worker, or cluster, and had no attempt left. Whitespace in their names is
+/// collapsed.
 #[must_use]
 pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
     let killed = LossCause::Killed.to_string();
@@ -46,7 +46,7 @@ pub fn lost_specs(target: &TargetJson) -> BTreeSet<String> {
     lost.flat_map(|lost| &lost.specs).map(|spec| squeeze(spec)).collect()
 }
 
-/// After a stop or a cancel, an interrupted spec has not failed, unless it has another cause.
+/// Changes failures that only a stop or a cancel caused to [`Outcome::Interrupted`].
 pub(crate) fn mark_interrupted<'a>(
     run: &RunJson,
     target: &TargetJson,
@@ -64,8 +64,7 @@ pub(crate) fn mark_interrupted<'a>(
 // === impl Run ===
 
 impl Run {
-    /// A run of Multibeam: what its summary says, with the outcomes of each of its targets, in their
-    /// order.
+    /// Builds a Multibeam run from its summary, and the outcomes of its targets in the summary's order.
     #[must_use]
     pub fn of(summary: &RunJson, outcomes: Vec<Target>) -> Self {
         let targets = summary.targets.iter().zip(outcomes).map(|(target, mut outcomes)| {
@@ -87,13 +86,13 @@ impl Target {
         self.add(node, outcome);
     }
 
-    /// Whether an outcome counts: those of specs do, and those of suite nodes that failed.
+    /// Whether an outcome counts toward the totals. A spec always counts; a suite node counts only if it failed.
     #[must_use]
     pub fn counts(&self, name: &String, outcome: &Outcome) -> bool {
         outcome.failed() == Some(true) || !self.suite_nodes.contains(name)
     }
 
-    /// How a run with these outcomes ended, if its files state this.
+    /// How the run ended, given these outcomes and the status that its files report.
     #[must_use]
     pub fn end(&self, status: ReportedRunStatus) -> End {
         let is_spec = |name: &String| !self.suite_nodes.contains(name);

@@ -1,4 +1,7 @@
-//! The runs of Multibeam in a results directory.
+//! Finds and reads Multibeam's own runs in a results directory.
+//!
+//! A run's directory has its plan (`expected.json`), its summary (`run.json`), hidden state files, and a subdirectory
+//! for each target (configuration under test).
 
 mod summary;
 
@@ -53,13 +56,13 @@ pub fn is_run(directory: &Path) -> bool {
     directory.join(RUN_JSON).is_file()
 }
 
-/// Whether a path exists, and is not a run of Multibeam or the id of one in `results`.
+/// Whether `path` exists, and is neither a Multibeam run directory nor the id of a run in `results`.
 #[must_use]
 pub fn is_foreign(results: &Path, path: &Path) -> bool {
     path.exists() && !is_run(path) && !is_run(&results.join(path))
 }
 
-/// Whether a path is that of a file which makes its directory a run.
+/// Whether a path names a file that marks its directory as a run.
 pub(crate) fn is_run_marker_file(path: &str) -> bool {
     [RUN_JSON, EXPECTED_JSON].iter().any(|name| Path::new(path).ends_with(name))
 }
@@ -68,7 +71,7 @@ pub(crate) fn is_run_marker_file(path: &str) -> bool {
 #[doc(hidden)]
 #[must_use]
 pub fn has_run_files(directory: &Path) -> bool {
-    // Other tools have files of the same name, so a damaged record counts only in a directory that is named like a run.
+    // Other tools also write an `expected.json`, so a damaged one counts only if the directory is named like a run id.
     let name = RunDirectory::at(directory).name();
     let is_id = || name.split('-').map(str::len).eq([8, 6, 4]);
     let is_inaccessible =
@@ -83,7 +86,7 @@ pub(crate) fn has_results(directory: &Path) -> bool {
     is_run(directory) || checksums_list_run_json(directory)
 }
 
-/// What the run in a directory was meant to have, if it has recorded that.
+/// Reads a run's `expected.json`, the record of its planned targets, if it has one.
 ///
 /// # Errors
 /// When the record is damaged, or has another format.
@@ -100,7 +103,7 @@ pub fn read_expected_results(run_dir: &Path) -> Result<Option<ExpectedResults>, 
     }
 }
 
-/// Why a run has no results, unless its phase says that it may still get some.
+/// Why a run has no results. `None` if it has results, or may still produce them.
 #[doc(hidden)]
 #[must_use]
 pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
@@ -116,7 +119,8 @@ pub fn no_results_reason(run: &RunDirectory) -> Option<NoResultsReason> {
     Some(NoResultsReason::NotStarted(reason))
 }
 
-/// The state of a run, from its phase. If that is missing, copied, or belongs to another user, from its `run.json`.
+/// The state of a run, from the lifecycle phase in its hidden files. Falls back to its `run.json` if those files are
+/// missing, copied, or owned by another user.
 #[doc(hidden)]
 #[must_use]
 pub fn determine_run_state(run: &RunDirectory, summary: Option<&RunJson>) -> RunState {
@@ -146,7 +150,7 @@ fn exists(run: &RunDirectory) -> bool {
     run.hidden().is_dir() || has_run_files(run.path())
 }
 
-/// The runs in a results directory with those that did not start, the oldest first. (Ids begin with the time.)
+/// All runs in a results directory, including those that did not start, oldest first. (Ids start with the time.)
 #[doc(hidden)]
 #[must_use]
 pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
@@ -154,7 +158,7 @@ pub fn all_run_directories(results: &Path) -> Vec<RunDirectory> {
     let mut names =
         Vec::from_iter(entries.map(|entry| entry.file_name().to_string_lossy().into_owned()));
     names.sort();
-    // A start that has died before it recorded anything leaves nothing to show or to resume.
+    // A run that died during start-up, before it recorded anything, has nothing to show or resume.
     let is_shown = |run: &RunDirectory| {
         has_run_files(run.path()) || run.hidden().is_dir() && !has_died_starting(run)
     };
@@ -169,10 +173,10 @@ pub fn runs_in(results: &Path) -> Vec<RunDirectory> {
     runs
 }
 
-/// Finds a run by its id, the beginning of it, or the path of its results; without one, the newest run.
+/// Finds a run by its id, an id prefix, or the path of its results. Defaults to the newest run.
 ///
 /// # Errors
-/// When there is no such run, or several ids begin like that.
+/// If there is no such run, or the prefix is ambiguous.
 pub fn find(results: &Path, run: Option<&str>) -> Result<RunDirectory, ReadError> {
     if let Some(exact) = run.map(|run| RunDirectory::new(results, run)).filter(exists) {
         return Ok(exact);
@@ -200,7 +204,7 @@ pub fn timeline(directory: &Path, run: &str) -> Timeline {
     parsed.filter(|parsed| parsed.run == run).unwrap_or_default()
 }
 
-/// The targets of a run without a summary: those of the runs beside it for which it has a directory.
+/// Guesses the targets of a run without a summary: the targets of sibling runs for which it has a directory.
 pub(crate) fn guess_targets(run: &Path) -> Vec<TargetRun> {
     let others = run.parent().map(runs_in).unwrap_or_default();
     let targets = others
@@ -228,10 +232,10 @@ impl RunResults {
     /// Opens the run in a directory. An editor may have saved its summary with a byte order mark, or in UTF-16.
     ///
     /// # Errors
-    /// When there is none, or its summary cannot be read.
+    /// If the directory has no run, or its summary cannot be read.
     pub fn in_directory(directory: PathBuf) -> Result<Self, ReadError> {
         let path = directory.join(RUN_JSON);
-        // They are written after the summary, so they are read before it.
+        // The checksums are written after the summary, so they must be read before it.
         let checksums = Checksums::read(&directory)?;
         let bytes = read_small(&path, MAX_SUMMARY_BYTES).map_err(|error| {
             let run = RunDirectory::at(&directory);
@@ -261,7 +265,7 @@ impl RunResults {
         determine_run_state(&RunDirectory::at(&self.directory), Some(&self.summary))
     }
 
-    /// A target's file and its length. A target that was never discovered has none.
+    /// Opens a target's file, and returns it with its length. A target whose specs were never listed has no files.
     ///
     /// # Errors
     /// When it cannot be opened, or does not match its checksum.
@@ -273,7 +277,7 @@ impl RunResults {
         Ok((file, bytes))
     }
 
-    /// Compares the wanted files with the checksums of the run.
+    /// Verifies the checksums of the selected files.
     ///
     /// # Errors
     /// Names the first file that is damaged.
@@ -345,7 +349,8 @@ impl RunResults {
         self
     }
 
-    /// The tests in a target's report, or in its JUnit file if only that was kept.
+    /// The tests of a target and its roster (the list of all specs, including those that did not run). They come from
+    /// its report, or from its JUnit file if only that was kept.
     fn tests(&self, target: &TargetJson) -> Result<(Vec<Test>, Roster), ReadError> {
         let directory = self.directory.join(&target.dir);
         let report_error = match self.file(target, REPORT) {
@@ -370,8 +375,7 @@ impl RunResults {
         if tests.is_empty() && has_files { Err(report_error) } else { Ok((tests, content.roster)) }
     }
 
-    /// The newest runs before this one in `results` that had one of its targets. Repetitions of failures are no runs
-    /// of their own.
+    /// The newest earlier runs in `results` that share a target with this run. Reruns are excluded.
     #[must_use]
     pub fn earlier(&self, results: &Path) -> Vec<Run> {
         let is_shared = |target: &&TargetJson| {

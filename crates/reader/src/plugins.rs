@@ -1,4 +1,5 @@
-//! The results of a run's plugins. Their tests count as those of their target, named `plugin NAME: TEST`.
+//! Reads the results of a run's Sonobuoy-style plugins. A plugin's tests count as tests of the target (configuration
+//! under test) that it ran on, under the name `plugin NAME: TEST`.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -23,16 +24,16 @@ use crate::limits::{MAX_RUN_FILES, MAX_SUMMARY_BYTES};
 use crate::model::{Role, Test};
 use crate::outcomes::Outcome;
 
-/// How the names of their tests begin.
+/// The prefix of plugin test names.
 const TEST_NAME_PREFIX: &str = "plugin ";
 
-/// The test of a plugin that only gathers data.
+/// The name of the synthetic test for a plugin that only gathers data.
 const DATA_PLUGIN_TEST: &str = "hands back its results";
 
 /// How many of the nodes on which a test fails are named.
 const MAX_NAMED_NODES: usize = 5;
 
-/// What the files of a plugin say.
+/// The parsed results of one plugin.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct PluginResults {
@@ -44,7 +45,7 @@ pub struct PluginResults {
     pub error: Option<ReadError>,
 }
 
-/// Whether a test is one of a plugin.
+/// Whether a test belongs to a plugin.
 #[must_use]
 pub fn is_plugin_test(name: &str) -> bool {
     let plugin = name.strip_prefix(TEST_NAME_PREFIX).and_then(|rest| rest.split_once(": "));
@@ -54,7 +55,7 @@ pub fn is_plugin_test(name: &str) -> bool {
 /// The plugins in the directory of a target, by name.
 ///
 /// # Errors
-/// When the summary of one cannot be read.
+/// When a plugin's `plugin.json` cannot be read.
 pub fn records(target_dir: &Path) -> Result<Vec<PluginJson>, ReadError> {
     let entries = fs::read_dir(target_dir.join(PLUGINS)).into_iter().flatten().flatten();
     let mut paths = Vec::from_iter(entries.map(|entry| entry.path()).filter(|path| path.is_dir()));
@@ -74,7 +75,7 @@ pub fn records(target_dir: &Path) -> Result<Vec<PluginJson>, ReadError> {
     paths.into_iter().map(read).collect()
 }
 
-/// The files of one pod that are read, by path. `plugin` is the plugin's directory.
+/// The result files of one pod, sorted by path. `plugin` is the plugin's directory.
 ///
 /// # Errors
 /// When they cannot be listed.
@@ -106,7 +107,7 @@ pub fn result_files(
     Ok(files)
 }
 
-/// The tests in one file of a plugin, with their own names.
+/// The tests in one file of a plugin, without the plugin prefix in their names.
 ///
 /// # Errors
 /// When it is not in the plugin's format.
@@ -199,7 +200,8 @@ pub fn read(target_dir: &Path, record: &PluginJson) -> PluginResults {
     PluginResults { tests, end, error }
 }
 
-/// A test as its target has it. Nodes are not in its name, because the next cluster has other ones.
+/// Adds the plugin prefix to a test's name, and the failed nodes to its message. Node names stay out of the test name,
+/// because they differ between clusters.
 fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test {
     let prefix = format!("{TEST_NAME_PREFIX}{}: ", record.name);
     test.name.insert_str(0, &prefix);
@@ -214,7 +216,7 @@ fn qualify_test(record: &PluginJson, mut test: Test, failed_on: &[&str]) -> Test
     test
 }
 
-/// The tests of all plugins of a target, and what the plugins state besides.
+/// The tests of all plugins of a target, and the plugins' combined status.
 ///
 /// # Errors
 /// When a file was damaged after its plugin had ended.
@@ -244,7 +246,7 @@ fn incomplete_cause(record: &PluginJson) -> Option<String> {
     (!record.is_whole()).then(|| format!("{TEST_NAME_PREFIX}{}: {cause}", record.name))
 }
 
-/// A target of a run with the tests and verdicts of the plugins in its directory.
+/// Adds the tests and verdicts of the plugins in a target's directory to its summary.
 pub(crate) fn add_to_summary(
     run: &RunJson,
     mut target: TargetJson,

@@ -1,5 +1,7 @@
-//! Compares a run of Multibeam with what it has recorded: the targets that it was meant to have, its phase, and its
-//! conclusion. A gate starts from these facts.
+//! Reads a Multibeam run for `multibeam grid --gate`, which decides from the test history whether a CI job passes.
+//!
+//! The results are checked against what the run recorded: its expected targets, its lifecycle phase, and its
+//! *conclusion* (pass or fail, after allowing for known failures).
 
 use std::collections::BTreeSet;
 
@@ -23,26 +25,27 @@ use crate::model::{Run, TargetRun};
 use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
 pub use crate::search::find_with_unfinished as find;
 
-/// What a run has recorded about one of its targets.
+/// The metadata that a run recorded about one of its targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetRunMetadata {
-    /// When the run or the merge began.
+    /// When the run or the merge started.
     pub created: Timestamp,
-    /// How much of a matrix the run covers.
+    /// How much of the test matrix (the set of targets, or configurations under test) the run covers.
     pub scope: MatrixScope,
-    /// Its run file.
+    /// The matrix that the run file defines.
     pub run_file: Option<RunFileOutline>,
-    /// The text of its known failures.
+    /// The text of the run's known-failures file.
     pub notes: Option<String>,
-    /// The jobs whose results the target has. None if a merge has found nothing for it.
+    /// The jobs that contributed results to the target. Empty if a merge found none for it.
     pub jobs: BTreeSet<String>,
     /// The jobs of all targets of the run.
     pub all_jobs: BTreeSet<String>,
-    /// Why its job fails, whichever specs are flaky or known.
+    /// A reason why the job fails regardless of flaky specs and known failures.
     pub objection: Option<String>,
 }
 
-/// Like [`RunLocation::read`], but each expected target is there, and is incomplete unless its job has come to a conclusion.
+/// Like [`RunLocation::read`], but includes every expected target. A target is incomplete unless its job reached a
+/// conclusion.
 ///
 /// # Errors
 /// As [`RunLocation::read`], and when a record is damaged.
@@ -94,7 +97,8 @@ pub fn read_with_metadata(location: &RunLocation, now: Timestamp) -> Result<Run,
     Ok(run)
 }
 
-/// Adds the records of a run that has a summary.
+/// Applies the recorded metadata to a run that has a summary. `triage` lists the problems that can fail the run's CI
+/// job.
 pub fn apply_metadata(
     run: &mut Run,
     expected: &ExpectedResults,
@@ -135,13 +139,13 @@ pub fn apply_metadata(
                         recorded.objection.get_or_insert(text);
                     }
                 }
-                // The history of these tests decides.
+                // The gate judges these problems from the history of the affected tests.
                 ProblemKind::Failure
                 | ProblemKind::Crash
                 | ProblemKind::CutShort
                 | ProblemKind::HeldBack
                 | ProblemKind::Plugin => {}
-                // Only reruns and earlier releases have these.
+                // Only reruns and earlier Multibeam releases record these problems.
                 ProblemKind::Missing
                 | ProblemKind::AllSkipped
                 | ProblemKind::Inherited

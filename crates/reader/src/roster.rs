@@ -1,4 +1,4 @@
-//! The specs of a suite that did not run, and why. Ginkgo's reports list them, unlike those of other tools.
+//! Tracks all specs of a suite, including those that did not run, and why. Only Ginkgo's reports list such specs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,24 +21,26 @@ use crate::outcome::Outcome;
 pub struct Roster {
     /// The specs that were selected.
     pub selected: BTreeSet<String>,
-    /// Why selected specs did not run. Those that their run did not get to have [`NoResultCause::Unknown`].
+    /// Why selected specs did not run. Specs that the run did not reach have [`NoResultCause::Unknown`].
     pub no_result_causes: BTreeMap<String, NoResultCause>,
     /// The specs that filters left out.
     pub filtered: BTreeSet<String>,
     /// The specs that the source marks as pending.
     pub pending: BTreeSet<String>,
-    /// Whether a spec that seems left out may be meant to run: in another shard, or after a failure that ended the run.
+    /// Whether some specs that look unselected may in fact belong to another shard, or may have been skipped after a
+    /// failure ended the run.
     pub is_partial: bool,
-    /// What has selected the specs.
+    /// The filters that selected the specs.
     pub filters: Filters,
     /// The file name and line of each selected spec.
     pub locations: BTreeMap<String, String>,
-    /// For each spec that was held back, the failed one before it.
+    /// For each spec that a failure in its `Ordered` container held back, the spec that failed.
     pub blockers: BTreeMap<String, String>,
     /// The last failed spec of each process.
     last_failed: BTreeMap<i64, String>,
-    /// The specs that were left out, by their labels. In the end, only those that a label filter selects.
+    /// The unselected specs, by their labels. `add_suites` keeps only those that the label filter selects.
     by_labels: BTreeMap<Vec<String>, Vec<String>>,
+    /// The approximate memory use, which [`MAX_ROSTER_BYTES`] limits.
     pub(crate) bytes: usize,
 }
 
@@ -49,11 +51,11 @@ pub enum NoResultCause<T = String> {
     Skipped(T),
     /// A failure in its Ordered container kept it from running.
     HeldBack,
-    /// Its run did not get to it.
+    /// The run did not reach it.
     Unknown,
 }
 
-/// What has selected the specs of a run.
+/// The filters that selected the specs of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Filters {
     /// The description of the suite, which patterns match too.
@@ -62,11 +64,11 @@ pub struct Filters {
     pub focus: Vec<String>,
     /// The patterns of the skip.
     pub skip: Vec<String>,
-    /// The label filter and the focused files. Names alone do not show what these select.
+    /// The label filter and the focused files, which cannot be evaluated against spec names.
     pub others: Vec<String>,
     /// The skips for which the run file gives a reason.
     pub explained: Vec<SkipWithReason>,
-    /// The specs that match both the label filter and one of these skips.
+    /// The specs that match both the label filter and one of the skips in `explained`.
     pub labelled: BTreeSet<String>,
 }
 
@@ -79,7 +81,7 @@ pub struct SkippedSpecs {
     pub specs: Vec<String>,
 }
 
-/// What the summary and the page of a run say about the specs of a target that did not run.
+/// The specs of a target that did not run, for the run summary and the HTML report.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Omissions {
     /// The specs that skipped themselves, the largest group first.
@@ -188,7 +190,7 @@ impl Roster {
         self.bytes <= MAX_ROSTER_BYTES
     }
 
-    /// Adds what another file of the same target says.
+    /// Merges in the roster from another file of the same target.
     pub(crate) fn extend(&mut self, other: Self) {
         self.selected.extend(other.selected);
         self.no_result_causes.extend(other.no_result_causes);
@@ -208,7 +210,7 @@ impl Roster {
             .map_or(NoResultCause::Skipped(""), |cause| cause.map(String::as_str))
     }
 
-    /// The terms of a pattern that match no spec of the suite, whether it was selected or not.
+    /// The terms (`|`-separated alternatives) of a pattern that match no spec of the suite, selected or not.
     #[must_use]
     pub fn unmatched_terms<'a>(&self, pattern: &'a str) -> Vec<&'a str> {
         let all_specs = || self.selected.iter().chain(&self.filtered).chain(&self.pending);
@@ -228,7 +230,7 @@ fn first_line(message: &str) -> String {
 // === impl NoResultCause ===
 
 impl<T> NoResultCause<T> {
-    /// The same excuse with another form of its message.
+    /// Converts the skip message, if there is one.
     pub fn map<'a, U>(&'a self, convert: impl FnOnce(&'a T) -> U) -> NoResultCause<U> {
         match self {
             Self::Skipped(message) => NoResultCause::Skipped(convert(message)),
@@ -238,8 +240,8 @@ impl<T> NoResultCause<T> {
     }
 }
 
-/// Lists a spec as skipped in the runs that left it out, if it has failed in another. Otherwise it would seem to be of
-/// a tool that lists only failures, and [to have passed](crate::trend::marks) there.
+/// Lists a spec as skipped in the runs that did not select it, if it failed in another run. Otherwise its absence would
+/// [count as a pass](crate::trend::marks), as for tools that list only failures.
 pub fn mark_unselected_failures_skipped(runs: &mut [Run]) {
     let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
     let failed =

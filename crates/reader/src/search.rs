@@ -23,15 +23,16 @@ use crate::unpack::has_archive_extension;
 pub struct DiscoveredRuns {
     /// Where the runs are, by path.
     pub places: Vec<RunLocation>,
-    /// What was left out.
+    /// Files and directories that were skipped or are ambiguous.
     pub warnings: Vec<Warning>,
 }
 
-/// Finds the results of runs in a directory, which may be one itself, or takes a file as a run.
+/// Finds the runs in a directory tree. `root` may itself be a run, as a directory or a file.
 ///
-/// A directory with a `run.json`, a `started.json`, a `finished.json`, or Sonobuoy's `plugins` is a run, with all that
-/// is below it. So is an archive, and a file that is named by a date. For other files the path decides: it ends in
-/// `TARGET/RUN` or `RUN/TARGET`, and folders such as `artifacts` or `target/surefire-reports` may follow.
+/// A directory with a `run.json`, a `started.json`, a `finished.json`, or Sonobuoy's `plugins` is one run, including
+/// its subdirectories. So is an archive, or a file that is named by a date. For other files the path decides: it ends
+/// in `TARGET/RUN` or `RUN/TARGET`, optionally followed by generic directories such as `artifacts` or
+/// `target/surefire-reports`.
 ///
 /// # Errors
 /// When there are no results, or a directory cannot be read.
@@ -77,7 +78,8 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    /// Searches a directory, and says whether it has results. Within a run, archives are only its logs.
+    /// Searches a directory, and returns whether it has results. Archives inside a run are treated as logs, not as
+    /// runs.
     fn search_directory(
         &mut self,
         path: &Path,
@@ -99,7 +101,7 @@ impl Search<'_> {
         let has_run_name = is_run_name(&file_name_lossy(path));
         let is_numbered =
             |stem: &str| !has_run_name && stem.bytes().all(|byte| byte.is_ascii_digit());
-        // The files of one run may have dates too, but not those of three days.
+        // The files of a single run may be dated too, but do not span three days.
         let day = |file: &PathBuf| {
             Some(
                 time::parse_from_name(&name_without_extension(file))?.0
@@ -130,7 +132,7 @@ impl Search<'_> {
             if !file_name_lossy(archive).ends_with(".zip") {
                 return has_run_name || is_above_runs || files.is_empty();
             }
-            // Most zip files are screenshots or traces, or lie beside what was unpacked from them.
+            // Most zip files are screenshots or traces, or have already been unpacked next to themselves.
             !directories.contains(&path.join(&stem))
                 && (has_run_name && is_above_runs
                     || (has_run_name || files.is_empty()) && has_tests(archive))
@@ -172,7 +174,6 @@ impl Search<'_> {
         }
     }
 
-    /// Takes a file as a run.
     fn add_single_file_run(&mut self, file: PathBuf) {
         let names = InferredNames { path: file.clone(), ..infer_names(&file, self.root) };
         self.locations.insert(names, (RunLocationKind::File, vec![file]));
@@ -206,7 +207,7 @@ impl Search<'_> {
         }
         let locations = self.locations.into_iter().map(|(names, (kind, mut files))| {
             let InferredNames { mut path, run, mut target, job } = names;
-            // Folders with the same name in the runs of several jobs are several targets.
+            // Directories with the same name in the runs of different jobs are different targets.
             if let Some(job) = job.filter(|_| jobs[&target].len() > 1) {
                 target = format!("{job}/{target}");
             }
@@ -234,7 +235,7 @@ impl Search<'_> {
     }
 }
 
-/// What a directory is, if a file in it says that it is a run.
+/// The layout of a directory, if a marker file identifies it as a run.
 fn detect_run_kind(path: &Path, listing: &Listing) -> Option<RunLocationKind> {
     let has = |name: &str| listing.files.iter().any(|file| file.ends_with(name));
     if own::has_results(path) {
@@ -250,7 +251,7 @@ fn detect_run_kind(path: &Path, listing: &Listing) -> Option<RunLocationKind> {
     }
 }
 
-/// Whether a name is little more than a date, and not that of a class with the time of its run.
+/// Whether a file name is mostly a date, rather than a test class name with a timestamp.
 fn is_dated(stem: &str) -> bool {
     time::parse_from_name(stem).is_some()
         && stem.chars().filter(char::is_ascii_alphabetic).count() <= 10
@@ -268,7 +269,7 @@ fn has_tests(archive: &Path) -> bool {
             || formats::may_be_results(&name)
                 && matches!(format(), Ok(Format::Junit | Format::Ginkgo | Format::Go));
     };
-    // Of one that is damaged, the rest is not known.
+    // A corrupt archive is judged by its readable part.
     let _ = File::open(archive).map(|file| archive_files(file, "", &mut inspect));
     has_results
 }

@@ -1,4 +1,4 @@
-//! The tree of results in Sonobuoy's archives.
+//! Parses the results tree in a Sonobuoy archive.
 
 use multibeam_results::export::sonobuoy::Item;
 
@@ -8,13 +8,13 @@ use crate::limits::MANUAL_NODES;
 /// Reads a `sonobuoy_results.yaml`.
 ///
 /// # Errors
-/// When it is something else, or has too many nodes.
+/// If the file has another format, or too many nodes.
 pub fn sonobuoy_results(bytes: &[u8]) -> Result<Item, FileError> {
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! { max_nodes: MANUAL_NODES, max_events: 2 * MANUAL_NODES },
         with_snippet: false,
     };
-    // Ours are JSON, which is much faster to read.
+    // Multibeam writes this file as JSON, which is much faster to parse.
     serde_json::from_slice(bytes)
         .or_else(|_| serde_saphyr::from_slice_with_options(bytes, options))
         .map_err(|error| FileError::Yaml(error.to_string()))

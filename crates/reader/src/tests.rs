@@ -1,4 +1,4 @@
-//! The reader, on files as tools leave them.
+//! Tests for reading result files as real tools write them.
 
 mod dialects;
 mod go;

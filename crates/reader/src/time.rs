@@ -7,10 +7,10 @@ use multibeam_model::Timestamp;
 
 pub(crate) const NANOS_PER_SECOND: i64 = 1_000_000_000;
 
-/// A time without a zone is read as UTC, so it can seem some hours ahead. More than this is the future.
+/// A time without a zone is read as UTC, so it can be off by up to this many nanoseconds.
 pub(crate) const TIME_ZONE_TOLERANCE: i64 = 24 * 3600 * NANOS_PER_SECOND;
 
-/// Reads a time of RFC 3339 or RFC 2822, or a number since 1970. Without a zone it is UTC.
+/// Parses an RFC 3339, RFC 2822, or Unix timestamp. Without a zone it is UTC.
 pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     let text = text.trim();
     if let Ok(number) = text.parse() {
@@ -31,7 +31,7 @@ pub(crate) fn parse(text: &str) -> Option<Timestamp> {
     pieces.to_numeric_offset().unwrap_or(Offset::UTC).to_timestamp(wall).ok().map(from_jiff)
 }
 
-/// A number since 1970. Its size tells whether it counts seconds, or thousandths, millionths, or billionths of them.
+/// Converts a Unix timestamp. Its magnitude decides between seconds, milliseconds, microseconds, and nanoseconds.
 fn from_unix(number: f64) -> Option<Timestamp> {
     let unit = [1e0, 1e3, 1e6, 1e9].into_iter().find(|unit| number / unit < 1e11)?;
     let seconds = number / unit;

@@ -1,18 +1,18 @@
-//! Tells steady failures from flakes, by the results of a test alone: [`marks`] picks the results that count,
-//! and [`judge`] says what they mean.
+//! Distinguishes consistent failures from flakes, using only a test's result history: [`marks`] selects the results
+//! that count, and [`judge`] classifies them.
 
 use serde::Serialize;
 
 pub use crate::compat::trend_names::*;
 use crate::outcome::Outcome;
 
-/// The numbers that decide what is reported.
+/// The thresholds for classifying tests and targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Rules {
-    /// After how many failures in a row a failure is steady.
+    /// How many consecutive failures make a failure consistent.
     pub failures: usize,
-    /// After how many passes in a row it is fixed.
+    /// How many consecutive passes show that a consistent failure is fixed.
     pub passes: usize,
     /// How many of the newest runs decide the status of a target.
     pub recent: usize,
@@ -26,7 +26,7 @@ impl Default for Rules {
     }
 }
 
-/// A result that counts.
+/// A test result that counts towards a trend.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mark {
     /// It passed.
@@ -37,7 +37,7 @@ pub enum Mark {
     Failed,
 }
 
-/// What a run says about a test.
+/// The status of a test in one run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TestObservation {
     /// It has this result.
@@ -46,11 +46,11 @@ pub enum TestObservation {
     Skipped,
     /// The run does not have it.
     Absent,
-    /// The run says nothing: it is broken, or it is incomplete and lacks the test.
+    /// The run gives no information: it is broken, or it is incomplete and lacks the test.
     Unknown,
 }
 
-/// What the results of a test say. Results are named by their index, the oldest first.
+/// The classification of a test's history. Results are identified by their index, oldest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Trend {
     /// It fails consistently.
@@ -60,14 +60,14 @@ pub enum Trend {
         /// How often it has failed since then.
         failures: usize,
     },
-    /// It fails, and has not before, but not often enough to be consistent.
+    /// It is newly failing, but not yet often enough to be consistent.
     New {
-        /// How often in a row.
+        /// The number of consecutive failures.
         failures: usize,
     },
     /// It fails now and then.
     Flaky,
-    /// It passes after a steady failure.
+    /// It passes after a consistent failure.
     Fixed {
         /// The first pass.
         first: usize,
@@ -81,9 +81,9 @@ pub enum Trend {
 pub struct Judgement {
     /// The trend.
     pub trend: Trend,
-    /// How often it failed or needed further attempts, apart from steady failures.
+    /// How often it failed or needed retries, excluding consistent failures.
     pub flakes: usize,
-    /// How many results it has, apart from steady failures.
+    /// How many results it has, excluding consistent failures.
     pub results: usize,
 }
 
@@ -99,11 +99,12 @@ impl From<Option<&Outcome>> for TestObservation {
     }
 }
 
-/// The results that count, each with the index of its run. `runs` has what each run says about the test, and how many
-/// tests passed in it. The oldest comes first.
+/// The results that count, each with the index of its run. `runs` has, oldest first, the test's status in each run, and
+/// the number of tests that passed in that run.
 ///
-/// Some tools list a test only when it fails. So if a test is never listed otherwise, and a later run of about the same
-/// size lacks it, it has passed in all such runs. Any other test that a run lacks was not selected there.
+/// Some tools list a test only when it fails. If a test only ever appears as failed, and a later run of about the same
+/// size lacks it, then its absence from every run of that size counts as a pass. For any other test, absence means that
+/// it was not selected.
 #[must_use]
 pub fn marks(runs: &[(TestObservation, usize)]) -> Vec<(usize, Mark)> {
     let failed = TestObservation::Result(Mark::Failed);
@@ -127,7 +128,8 @@ pub fn marks(runs: &[(TestObservation, usize)]) -> Vec<(usize, Mark)> {
     runs.iter().enumerate().filter_map(mark).collect()
 }
 
-/// Judges the results of a test, the oldest of which comes first. Those from index `first_recent` on are recent.
+/// Classifies a test from its results, oldest first. `first_recent` is the index of the first result that counts as
+/// recent.
 #[must_use]
 pub fn judge(marks: &[Mark], first_recent: usize, rules: &Rules) -> Judgement {
     let outages = outages(marks, rules);
@@ -152,16 +154,16 @@ pub fn judge(marks: &[Mark], first_recent: usize, rules: &Rules) -> Judgement {
     Judgement { trend, flakes, results }
 }
 
-/// A steady failure.
+/// A period of consistent failure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Outage {
-    /// Its first failure.
+    /// The index of its first failure.
     first: usize,
-    /// The first of the passes that ended it; the number of results while it lasts.
+    /// The index of the first of the passes that ended it, or the number of results if it is ongoing.
     end: usize,
 }
 
-/// All steady failures in these results, the oldest of which comes first.
+/// All periods of consistent failure in `marks`, which is ordered oldest first.
 fn outages(marks: &[Mark], rules: &Rules) -> Vec<Outage> {
     let mut periods: Vec<Outage> = Vec::new();
     let (mut failures, mut passes) = (0, 0);
@@ -213,10 +215,10 @@ mod tests {
             ("PFFF", 3, 1, &[(1, 4)]),
             ("PFFFP", 3, 1, &[(1, 4)]),
             ("FFFPFFPFFF", 3, 1, &[(0, 3), (7, 10)]),
-            // One pass does not mend it, and the failures after it belong to it.
+            // One pass does not end the outage, so the later failures belong to it.
             ("FFFPFPP", 3, 2, &[(0, 5)]),
             ("FFFPFP", 3, 2, &[(0, 6)]),
-            // A retry says nothing.
+            // A retry counts neither as a failure nor as a pass.
             ("FFRF", 3, 1, &[]),
             ("FFFRF", 3, 1, &[(0, 5)]),
             ("FFFPRP", 3, 2, &[(0, 6)]),
@@ -252,8 +254,8 @@ mod tests {
         }
     }
 
-    /// Whether a failure is steady at the end, as one would say it: somewhere there are enough failures in a
-    /// row, and nowhere after them enough passes in a row.
+    /// A naive reference implementation: there are enough consecutive failures, not followed by enough consecutive
+    /// passes.
     fn has_ongoing_outage(marks: &[Mark], failures: usize, passes: usize) -> bool {
         let all_are = |part: &[Mark], expected| part.iter().all(|mark| *mark == expected);
         (0..=marks.len().saturating_sub(failures)).any(|from| {

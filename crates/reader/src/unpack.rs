@@ -1,4 +1,4 @@
-//! Unpacks the archives that CI systems hand out: zip, and tar that is plain or compressed.
+//! Unpacks CI artifact archives: zip, and plain or compressed tar.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -13,13 +13,14 @@ use crate::own::is_run_marker_file;
 /// How many archives may be inside one another.
 pub const MAX_NESTED_ARCHIVES: usize = 3;
 
-/// How many bytes the archives of one [`Unpacker`] may have.
+/// The total number of bytes that one [`Unpacker`] may write.
 const MAX_UNPACKED_BYTES: u64 = 16 << 30;
 
-/// How many files they may have.
+/// The total number of files that one [`Unpacker`] may write.
 const MAX_FILES: u64 = 1_000_000;
 
-/// Whether a file is an archive that may have runs of Multibeam, which can only be read when it is unpacked.
+/// Whether a file is an archive that may contain Multibeam runs. Such an archive must be unpacked before its runs can
+/// be read.
 #[must_use]
 pub fn may_have_runs(archive: &Path) -> bool {
     let (mut has_run, mut has_archive) = (false, false);
@@ -28,7 +29,7 @@ pub fn may_have_runs(archive: &Path) -> bool {
         has_archive |= has_archive_extension(path);
     };
     let read = File::open(archive).map(|file| archive_files(file, "", &mut inspect));
-    // The refusal of an archive of other things is no reason for doubt.
+    // Nested archives count only if the outer one is readable: a rejected archive without runs is just unrelated.
     has_run || has_archive && matches!(read, Ok(Ok(true)))
 }
 
@@ -38,7 +39,7 @@ pub fn has_archive_extension(name: &str) -> bool {
     ARCHIVE_EXTENSIONS.iter().any(|extension| name.to_lowercase().ends_with(extension))
 }
 
-/// Counts what has been unpacked.
+/// Unpacks archives, and limits their total size and file count.
 #[derive(Debug, Default)]
 pub struct Unpacker {
     bytes: u64,
@@ -46,10 +47,10 @@ pub struct Unpacker {
 }
 
 impl Unpacker {
-    /// Unpacks the visible regular files of an archive into a directory.
+    /// Unpacks the regular files of an archive into a directory, except for Multibeam's state files in `.multibeam`.
     ///
     /// # Errors
-    /// When it is no archive, is damaged, or is too large, or its files cannot be written.
+    /// If the file is not an archive, is corrupt or too large, or its contents cannot be written.
     pub fn unpack(&mut self, archive: &Path, destination: &Path) -> io::Result<()> {
         let mut write_result = Ok(());
         let read_result = archive_files(File::open(archive)?, "it", &mut |name, content| {

@@ -13,16 +13,16 @@ use crate::Cleaner;
 /// How many bytes all archives in a file may unpack to.
 const MAX_UNPACKED_BYTES: u64 = 1 << 30;
 
-/// How many archives may be within one another. A `.tar.gz` counts as two.
+/// The maximum nesting depth of archives. A `.tar.gz` counts as two.
 const MAX_NESTED: u8 = 6;
 
 /// The largest zip file. It is read into memory, because its index is at its end.
 const MAX_ZIP_BYTES: u64 = 256 << 20;
 
-/// Enough to tell the format, and to see the name in the header of gzip.
+/// Enough to detect the format, and to include the file name in a gzip header.
 const HEAD_BYTES: u64 = 512;
 
-/// A format whose content does not show in its bytes, or which has names beside its content.
+/// A compression or archive format, which must be unpacked to search its content and file names.
 pub(crate) enum ArchiveFormat {
     Gzip,
     Zlib,
@@ -55,7 +55,7 @@ impl ArchiveFormat {
     }
 }
 
-/// What comes out of a decompressor, within the limit.
+/// Reads from a decompressor, within a shared size limit.
 struct LimitedOutput<'a, R> {
     inner: R,
     remaining: &'a Cell<u64>,
@@ -64,7 +64,7 @@ struct LimitedOutput<'a, R> {
 impl<R: Read> Read for LimitedOutput<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let read = match self.inner.read(buffer) {
-            // Its process was killed. Nobody can read more of it than we have.
+            // The file is truncated, as when its writer was killed. No other reader can recover more of it.
             Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => 0,
             read => read?,
         };
@@ -79,7 +79,7 @@ impl<R: Read> Read for LimitedOutput<'_, R> {
 impl Cleaner<'_> {
     /// Whether a file, or anything that is packed in it, has a secret.
     pub(crate) fn holds_secret(&self, mut file: impl Read + Seek) -> io::Result<bool> {
-        // Decompressors pass over comments and padding.
+        // Search the raw bytes too, because decompressors skip comments and padding.
         if self.redact_stream(&mut file, io::sink(), RedactionContext::Name)? {
             return Ok(true);
         }
@@ -112,7 +112,7 @@ impl Cleaner<'_> {
             ArchiveFormat::Tar => {
                 let mut archive = tar::Archive::new(file);
                 archive.set_ignore_zeros(true);
-                // Long names come as entries, so that none is held in memory.
+                // Raw mode yields long names as entries, so they are not buffered in memory.
                 for entry in archive.entries()?.raw(true) {
                     let mut entry = entry?;
                     if has_secret_in_names(entry.header().as_bytes())

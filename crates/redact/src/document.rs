@@ -1,4 +1,4 @@
-//! What JSON, YAML, and XML have in common: values change, and the structure around them does not.
+//! Redaction logic shared by JSON, YAML, and XML: replaces values, and preserves the structure around them.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -9,7 +9,7 @@ use multibeam_model::secrets::{REDACTED, is_secret};
 use crate::text::{Edit, apply_edits, string_if_modified};
 use crate::{Cleaner, RedactionError, json};
 
-/// How the keys end whose values are names, states, or times.
+/// Suffixes of the keys whose values are names, states, or times.
 const NAME_KEYS: [&str; 19] = [
     "name",
     "namespace",
@@ -35,7 +35,7 @@ const NAME_KEYS: [&str; 19] = [
 /// The length of `2026-01-01T00:00`.
 const MIN_TIMESTAMP_LEN: usize = 16;
 
-/// How many documents within strings of one another keep their structure. Deeper ones count as text.
+/// How deeply documents may be nested in strings and still keep their structure. Deeper ones are treated as text.
 const MAX_NESTING: u8 = 4;
 
 /// A document, and where the secrets are in its source.
@@ -43,21 +43,22 @@ pub(crate) struct Document<'a> {
     cleaner: Cleaner<'a>,
     pub(crate) source: &'a [u8],
     secrets: Vec<Range<usize>>,
-    /// The secrets that cannot be a match by chance, wherever they stand.
+    /// The matches that cannot be a coincidence, unlike a password that is also an ordinary word. They are redacted
+    /// even in names.
     certain_secrets: Vec<Range<usize>>,
     edits: Vec<Edit>,
 }
 
 /// A key or a value of JSON or YAML.
 pub(crate) struct Scalar<'a> {
-    /// Where it is in the source, with its quotes.
+    /// The byte range in the source, including quotes.
     pub(crate) span: Range<usize>,
     pub(crate) text: &'a str,
-    /// The key that it is the value of. `None` if it is a key.
+    /// The key of this value. `None` if the scalar is itself a key.
     pub(crate) key: Option<&'a str>,
 }
 
-/// What kind of text the value of a key is.
+/// Classifies a key's value as a name or as free text. In names, a match that may be coincidental is not redacted.
 pub(crate) fn classify_value(key: &str, value: &[u8]) -> RedactionContext {
     let lower = key.to_ascii_lowercase();
     let is_time =
@@ -67,7 +68,7 @@ pub(crate) fn classify_value(key: &str, value: &[u8]) -> RedactionContext {
 }
 
 impl Cleaner<'_> {
-    /// Cleans a document. `visit` shows it the parts that may change, and `parses` checks the result.
+    /// Redacts a document. `visit` reports the parts that may change, and `parses` validates the result.
     pub(crate) fn redact_document<'s>(
         &self,
         source: &'s [u8],
@@ -91,7 +92,7 @@ impl Cleaner<'_> {
         if document.edits.is_empty() && document.certain_secrets.is_empty() {
             return Ok(source.into());
         }
-        // What is left is in a tag or an anchor, where only letters fit.
+        // Any remaining secret is in a tag or an anchor, where only letters are valid.
         let edited = apply_edits(source, document.edits);
         let mut remaining_edits =
             self.overwriting().redaction_edits(&edited, RedactionContext::Name);
@@ -103,14 +104,14 @@ impl Cleaner<'_> {
 }
 
 impl Document<'_> {
-    /// Whether a secret shows in the source.
+    /// Whether the source contains a secret.
     pub(crate) fn has_secrets(&self) -> bool {
         !self.secrets.is_empty()
     }
 
     /// Replaces a scalar that has a secret by a string in double quotes, which is the same in JSON and YAML.
     pub(crate) fn redact_scalar(&mut self, Scalar { span, text, key }: Scalar<'_>) {
-        // The secret is a document itself, or a line of one.
+        // A secret can span several scalars if it is itself JSON or YAML.
         let is_within_secret = overlapping(&self.certain_secrets, &span)
             .any(|secret| secret.start < span.start || secret.end > span.end);
         let new = match key {
@@ -134,7 +135,7 @@ impl Document<'_> {
         inner.json(text.as_bytes()).map_or(Some(as_text), string_if_modified)
     }
 
-    /// Replaces the secrets in a part of the source that can take any letters and brackets.
+    /// Redacts a span in which any letters and brackets are valid.
     pub(crate) fn redact_span(&mut self, span: Range<usize>, context: RedactionContext) {
         let secrets =
             if context == RedactionContext::Text { &self.secrets } else { &self.certain_secrets };
@@ -151,7 +152,7 @@ impl Document<'_> {
         }
     }
 
-    /// Replaces the secrets in a span whose lines a parser joins to `text`, which can bring a secret together.
+    /// Redacts a YAML folded block. Joining its lines into `text` can reassemble a secret that is split in the source.
     pub(crate) fn redact_folded(
         &mut self,
         span: Range<usize>,

@@ -1,4 +1,4 @@
-//! Tells what kind of file something is, and cleans it in the way that fits.
+//! Detects a file's format, and redacts its secrets accordingly.
 
 use std::borrow::Cow;
 use std::io::{self, Read, Seek, Write};
@@ -9,10 +9,10 @@ use multibeam_model::secrets::internal::RedactionContext;
 use crate::archive::ArchiveFormat;
 use crate::{Cleaner, RedactionError, json, xml, yaml};
 
-/// The largest file that is taken apart. A larger one is cleaned as a stream.
+/// The size limit for parsing a file. A larger one is redacted as a stream.
 const MAX_PARSED_BYTES: u64 = 64 << 20;
 
-/// How binary files begin that may look like text.
+/// Magic bytes of binary formats that may look like text.
 const BINARY_HEADS: [&[u8]; 3] = [b"%PDF-", b"!<arch>\n", b"k8s\0"];
 
 /// Editors of Windows put this in front of UTF-8.
@@ -28,12 +28,12 @@ enum FileFormat {
 }
 
 impl FileFormat {
-    /// What a file seems to be. It may not parse.
+    /// Guesses the format. The file may still fail to parse.
     fn new(name: &str, content: &[u8]) -> Self {
         let extension = name.rsplit_once('.').map_or("", |(_, end)| end).to_ascii_lowercase();
         let is_control = |byte: &&u8| matches!(byte, 0..=6 | 14..=26 | 28..=31);
         let controls = content.iter().filter(is_control).count();
-        // A log stays one if a program has written a few odd bytes to it.
+        // A log with a few control bytes still counts as text.
         let is_log = matches!(&*extension, "log" | "txt" | "out") && controls * 10 < content.len();
         let begins_as_text =
             content.utf8_chunks().next().is_none_or(|first| !first.valid().is_empty());
@@ -56,7 +56,8 @@ impl FileFormat {
 }
 
 impl Cleaner<'_> {
-    /// Copies a file of any kind and size without its secrets. If it is left out, nothing is written.
+    /// Copies a file of any kind and size, with its secrets redacted. If that is impossible, writes nothing and returns
+    /// the inner error.
     ///
     /// # Errors
     /// If it cannot be read or written.
@@ -80,7 +81,8 @@ impl Cleaner<'_> {
                 io::copy(&mut from, &mut to)?;
             }
             FileFormat::Text => self.copy_text(from, to)?,
-            // Letters fit wherever such a secret can be.
+            // Too large to parse. Overwrite secrets in place, because the brackets of `[redacted]` could break the
+            // syntax.
             _ if !fits_in_memory => {
                 _ = self.overwriting().redact_stream(from, to, RedactionContext::Name)?
             }
@@ -106,7 +108,7 @@ impl Cleaner<'_> {
             FileFormat::Json if json::parses(content) => self.json(content),
             FileFormat::Xml if xml::parses(content) => self.redact_xml(content),
             FileFormat::Yaml if yaml::parses(content) => self.redact_yaml(content),
-            // A log in JSON may have other lines, and its last one may be cut.
+            // A JSON Lines log may include other lines, and its last line may be truncated.
             FileFormat::Json => {
                 let mut out = Vec::new();
                 let lines = Vec::from_iter(content.split_inclusive(|byte| *byte == b'\n'));

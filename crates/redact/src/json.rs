@@ -1,4 +1,4 @@
-//! Cleans JSON. Everything but the values with secrets stays byte for byte.
+//! Redacts secrets in JSON. Everything else is preserved byte for byte.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -10,24 +10,24 @@ use crate::document::{Document, Scalar};
 use crate::text::apply_edits;
 use crate::{Cleaner, RedactionError};
 
-/// What is nested deeper is not taken apart.
+/// Parsing stops beyond this nesting depth.
 const MAX_DEPTH: usize = 1_000;
 
 /// An object or a list that is being read.
 pub(crate) struct Level<'a> {
-    /// Where it begins.
+    /// The byte offset of the opening bracket.
     pub(crate) start: usize,
-    /// The last key, as it is in the source. A list has that of its parent.
+    /// The most recent key, still escaped. A list inherits its parent's.
     pub(crate) key: &'a str,
     is_object: bool,
 }
 
 /// A key or a value.
 pub(crate) struct Token<'a> {
-    /// The objects and lists around it, the outermost first.
+    /// The enclosing objects and lists, outermost first.
     pub(crate) path: &'a [Level<'a>],
     pub(crate) span: Range<usize>,
-    /// The key that it is the value of. `None` if it is a key.
+    /// The key of this value. `None` if the token is itself a key.
     pub(crate) key: Option<&'a str>,
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn visit_tokens(json: &[u8], mut visit: impl FnMut(Token<'_>)) {
     }
 }
 
-/// Where the string, number, or word ends that begins at `start`.
+/// The end offset of the string, number, or literal at `start`.
 pub(crate) fn end_of_token(json: &[u8], start: usize) -> usize {
     let mut offset = start + 1;
     if json[start] != b'"' {
@@ -91,7 +91,7 @@ pub(crate) fn parses(json: &[u8]) -> bool {
     serde_json::Deserializer::from_slice(json).into_iter::<IgnoredAny>().all(|value| value.is_ok())
 }
 
-/// Whether the text is JSON that cannot be plain text as well.
+/// Whether the text is valid JSON that starts with an object or array. A bare scalar could be plain text.
 pub(crate) fn is_document(json: &[u8]) -> bool {
     matches!(json.trim_ascii_start(), [b'{' | b'[', ..]) && parses(json)
 }
@@ -113,8 +113,8 @@ impl Cleaner<'_> {
         self.redact_document(json, visit, parses)
     }
 
-    /// Cleans a JSON file of our own, whose free text is clean already. Its names stay, since they link it to specs,
-    /// and so do its states.
+    /// Redacts one of Multibeam's own JSON files, whose free text is already redacted. The values of `name` and `kind`
+    /// stay unchanged, so that the file can still be matched to specs.
     #[must_use]
     pub fn record<'j>(&self, json: &'j [u8]) -> Cow<'j, [u8]> {
         let mut edits = Vec::new();

@@ -1,8 +1,8 @@
-//! Takes known secrets out of reports and files, and leaves their structure alone. What a secret is, and how it is
-//! found in a text, is in [`multibeam_model::secrets`].
+//! Redacts known secrets from reports and files, and preserves their structure. [`multibeam_model::secrets`] defines
+//! secrets and finds them in text.
 //!
-//! JSON, YAML, and XML still parse afterwards. Archives and other binary files are never changed: they are passed on
-//! whole, or [left out](LeftOut). This crate opens no file.
+//! JSON, YAML, and XML still parse afterwards. Archives and other binary files are never modified: they are copied
+//! whole, or [omitted](RedactionError). This crate opens no file.
 //!
 //! It is only for the other crates of Multibeam, and may change in any release.
 
@@ -26,33 +26,33 @@ use multibeam_model::secrets::Redactor;
 pub use self::masks::Masks;
 pub use crate::compat::root_names::*;
 
-/// Cleans reports and files of the secrets of a [`Redactor`].
+/// Redacts a [`Redactor`]'s secrets from reports and files.
 #[derive(Clone, Copy, Debug)]
 pub struct Cleaner<'a> {
     redactor: &'a Redactor,
     /// Whether a secret is overwritten with `x`, or `9` if it is a number, instead of being replaced by a marker.
     overwrites: bool,
-    /// In how many strings of other documents the text is.
+    /// How deeply the current document is nested in strings of other documents.
     nesting: u8,
 }
 
-/// Why a file cannot be passed on.
+/// Why a file cannot be redacted, and must be omitted.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RedactionError {
-    /// It is an archive or another binary file, and has a secret.
+    /// An archive or other binary file contains a secret.
     #[error("it has a secret, and a binary file cannot be changed")]
     Binary,
-    /// It would not parse without its secret.
+    /// The file would not parse after redaction.
     #[error("it has a secret, and would not parse without it")]
     Structure,
-    /// It is an archive that cannot be read.
+    /// An archive cannot be read.
     #[error("it cannot be searched for secrets: {0}")]
     Unsearchable(io::Error),
 }
 
 impl<'a> Cleaner<'a> {
-    /// A cleaner that puts `[redacted]` in the place of each secret.
+    /// A cleaner that replaces each secret with `[redacted]`.
     #[must_use]
     pub fn new(redactor: &'a Redactor) -> Self {
         Self { redactor, overwrites: false, nesting: 0 }

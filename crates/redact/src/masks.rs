@@ -1,4 +1,4 @@
-//! Collects the values that a suite asks a CI runner to hide.
+//! Collects the values that a suite asks a CI runner to hide, by printing commands such as GitHub's `::add-mask::`.
 
 use memchr::memmem;
 use multibeam_text::internal::masked_values;
@@ -8,12 +8,12 @@ use crate::json::{Token, unquote, visit_tokens};
 /// How many bytes of values are kept. Beyond that, the oldest ones are forgotten.
 const MAX_BYTES: usize = 256 << 10;
 
-/// The values so far, the oldest first.
+/// The values that a suite has asked to mask, oldest first.
 #[derive(Clone, Default)]
 pub struct Masks(Vec<String>);
 
 impl Masks {
-    /// Reads whole lines of output. Returns whether they have a new value.
+    /// Scans complete output lines for mask commands. Returns whether it found a new value.
     pub fn read_text(&mut self, text: &[u8]) -> bool {
         if !may_have_command(text) {
             return false;
@@ -31,7 +31,7 @@ impl Masks {
         has_new
     }
 
-    /// Reads the output in the JSON of a report. Returns whether it has a new value.
+    /// Scans the captured output in a Ginkgo JSON report. Returns whether it found a new value.
     pub fn read_report(&mut self, json: &[u8]) -> bool {
         let mut has_new = false;
         if may_have_command(json) {

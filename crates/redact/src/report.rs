@@ -1,4 +1,4 @@
-//! Cleans the reports of Ginkgo. Only the fields with free text change, so that a report still belongs to its spec.
+//! Redacts Ginkgo's JSON reports. Only free-text fields change, so that a report still matches its spec.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use crate::text::{Edit, apply_edits, string_if_modified};
 /// The field that the offsets of a timeline refer to.
 const WRITER_OUTPUT: &str = "CapturedGinkgoWriterOutput";
 
-/// The fields with what a suite has said.
+/// The fields that hold a suite's output and messages.
 const FREE_TEXT: [&str; 9] = [
     WRITER_OUTPUT,
     "CapturedStdOutErr",
@@ -35,9 +35,10 @@ impl Cleaner<'_> {
             return json.into();
         }
         let mut edits: Vec<Edit> = Vec::new();
-        // Each by the start of its spec: what has changed in its output, and the offsets into that.
+        // The shifts in each spec's output, and the timeline offsets to adjust. A spec is identified by its position in
+        // the JSON.
         let (mut shifts, mut offsets) = (BTreeMap::new(), Vec::new());
-        // The messages of these events are the names of nodes.
+        // The current node event, if any. Its message is a Ginkgo node's name, and must not change.
         let mut node_event = None;
         visit_tokens(json, |Token { path, span, key }| {
             let (Some(key), Some(parent)) = (key, path.last()) else { return };
@@ -92,7 +93,7 @@ impl OffsetShifts {
         Self(shifts.collect())
     }
 
-    /// `None` if no secret begins before the offset.
+    /// Maps an offset to the redacted text. `None` if no secret starts before it.
     fn shift(&self, offset: usize) -> Option<usize> {
         let (old, new_end) =
             self.0[..self.0.partition_point(|(old, _)| old.start < offset)].last()?;

@@ -12,13 +12,13 @@ use crate::Cleaner;
 /// How much of a stream is searched at once.
 const CHUNK_BYTES: u64 = 1 << 20;
 
-/// How many times as long as a secret its escapes can be. A character becomes `\u0026` at worst.
+/// An upper bound for how much escaping lengthens a secret. A character becomes `\u0026` at worst.
 const ESCAPED_GROWTH: usize = 8;
 
-/// A part of a text, and what replaces it.
+/// A byte range and its replacement.
 pub(crate) type Edit = (Range<usize>, String);
 
-/// The text with these edits. Of two that overlap, the first one counts.
+/// Applies the edits. If two overlap, the first wins.
 pub(crate) fn apply_edits(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
     if edits.is_empty() {
         return text.into();
@@ -37,13 +37,14 @@ pub(crate) fn apply_edits(text: &[u8], mut edits: Vec<Edit>) -> Cow<'_, [u8]> {
 }
 
 impl Cleaner<'_> {
-    /// A file's name or path without secrets. Ordinary words stay.
+    /// Redacts a file's name or path. A secret that is also an ordinary word is kept, because the match may be a
+    /// coincidence.
     #[must_use]
     pub fn name(&self, name: &str) -> String {
         self.redact_str(name, RedactionContext::Name).unwrap_or_else(|| name.to_owned())
     }
 
-    /// Copies free text of any length.
+    /// Copies free text of any length, with its secrets redacted.
     ///
     /// # Errors
     /// If it cannot be read or written.
@@ -51,7 +52,7 @@ impl Cleaner<'_> {
         self.redact_stream(from, to, RedactionContext::Text).map(drop)
     }
 
-    /// Returns whether there was a secret.
+    /// Returns whether the stream contained a secret.
     pub(crate) fn redact_stream(
         &self,
         mut from: impl Read,
@@ -62,7 +63,7 @@ impl Cleaner<'_> {
         loop {
             let is_last =
                 (from.by_ref().take(CHUNK_BYTES).read_to_end(&mut text)? as u64) < CHUNK_BYTES;
-            // The end of what was read may be the beginning of a secret.
+            // A secret may continue in the next chunk.
             let held_back =
                 if is_last { 0 } else { self.redactor.max_pattern_len() * ESCAPED_GROWTH };
             let safe_len = text.len().saturating_sub(held_back);
@@ -96,7 +97,7 @@ impl Cleaner<'_> {
         secrets.map(|secret| (secret.clone(), self.replacement(&text[secret]))).collect()
     }
 
-    /// What stands in the place of a secret.
+    /// The text that replaces a secret.
     pub(crate) fn replacement(&self, secret: &[u8]) -> String {
         if !self.overwrites {
             return REDACTED.to_owned();
@@ -105,7 +106,7 @@ impl Cleaner<'_> {
     }
 }
 
-/// The new text, if there is one.
+/// Returns the text only if it was modified.
 pub(crate) fn string_if_modified(text: Cow<'_, [u8]>) -> Option<String> {
     match text {
         Cow::Borrowed(_) => None,

@@ -1,4 +1,4 @@
-//! Cleans XML. Only text, comments, and the values of attributes change.
+//! Redacts secrets in XML. Only text, comments, and attribute values change.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -14,7 +14,7 @@ pub(crate) fn parses(xml: &[u8]) -> bool {
     walk(xml, |_, _| {})
 }
 
-/// Visits each event with its place in the source. Returns whether it has reached the end.
+/// Visits each event with its byte range. Returns false on a syntax error.
 fn walk(xml: &[u8], mut visit: impl FnMut(&Event<'_>, Range<usize>)) -> bool {
     let mut reader = Reader::from_reader(xml);
     let position = |reader: &Reader<_>| usize::try_from(reader.buffer_position()).unwrap_or(0);
@@ -36,7 +36,7 @@ impl Cleaner<'_> {
 
 fn visit(document: &mut Document<'_>) {
     let xml = document.source;
-    // Each entity is an event, so a text is all that is between two other events.
+    // Entity references are separate events, so treat everything between two other events as one text.
     let (mut element, mut text_start) = ("", 0);
     walk(xml, |event, span| {
         if matches!(event, Event::Text(_) | Event::GeneralRef(_)) {

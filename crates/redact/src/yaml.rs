@@ -1,4 +1,4 @@
-//! Cleans YAML. Everything but the values and comments with secrets stays byte for byte.
+//! Redacts secrets in YAML values and comments. Everything else is preserved byte for byte.
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -13,7 +13,7 @@ use crate::{Cleaner, RedactionError};
 /// A mapping or a list that is being read.
 #[derive(Default)]
 struct Level {
-    /// The last key. A list has that of its parent.
+    /// The most recent key. A list inherits its parent's.
     key: String,
     /// Whether a key comes next. `None` in a list.
     wants_key: Option<bool>,
@@ -36,7 +36,7 @@ impl Cleaner<'_> {
 
 fn visit(document: &mut Document<'_>, yaml: &str) {
     let (mut path, mut last_end) = (Vec::<Level>::new(), 0);
-    // The parser counts characters. Scalars come in the order of the source.
+    // The parser reports character offsets. Scalars arrive in source order, so convert to bytes incrementally.
     let (mut chars, mut bytes) = (0, 0);
     let mut byte_offset = |char_index: usize| {
         let more = yaml[bytes..].chars().take(char_index.saturating_sub(chars));
@@ -61,11 +61,11 @@ fn visit(document: &mut Document<'_>, yaml: &str) {
             }
             Event::SequenceStart(..) => path.push(Level { key: key.to_owned(), wants_key: None }),
             Event::MappingEnd | Event::SequenceEnd => drop(path.pop()),
-            // A missing value has no place of its own.
+            // A null value may have no span in the source.
             Event::Scalar(text, ScalarStyle::Plain, ..) if matches!(&*text, "" | "~") => {}
             Event::Scalar(text, style, ..) => {
                 let start = byte_offset(span.start.index());
-                // The parser's end of a quoted scalar is behind its comment.
+                // The parser's span for a quoted scalar includes its trailing comment.
                 let end = match style {
                     ScalarStyle::DoubleQuoted if start < yaml.len() => {
                         end_of_token(yaml.as_bytes(), start)

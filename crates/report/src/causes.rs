@@ -1,5 +1,5 @@
-//! Brings together failures with the same cause, and keeps apart what says nothing about the product: time limits,
-//! lost workers, and what a cancel interrupted.
+//! Groups failures by cause. Timeouts, lost workers, and cancelled specs are kept separate, because they say nothing
+//! about the product under test.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,19 +22,19 @@ use crate::input::Run;
 use crate::reading::Failure;
 use crate::signs::printed_events;
 
-/// More lines of proof say nothing new.
+/// Maximum lines of evidence per cause. Further lines add nothing new.
 const MAX_PROOF_LINES: usize = 3;
 
-/// Why something did not pass.
+/// Why a spec or suite node did not pass.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Kind {
-    /// It failed.
+    /// The spec failed.
     Failed,
-    /// It took too long.
+    /// The spec took too long.
     OverTime,
-    /// Its worker or process was lost, and no attempt was left.
+    /// The spec's worker or process was lost, and no attempt was left.
     Lost,
-    /// The run was stopped or cancelled while it ran.
+    /// The run was stopped or cancelled while the spec ran.
     Cancelled,
 }
 
@@ -43,33 +43,33 @@ pub enum Kind {
 pub struct Cause<'a> {
     /// Why the specs did not pass.
     pub kind: Kind,
-    /// The known cause, if their evidence, messages, or events show one.
+    /// The known cause, if the failures' evidence, messages, or events show one.
     pub known: Option<RecognizedCause>,
     /// Whether all messages are the same, apart from what differs from run to run.
     pub is_one_message: bool,
-    /// What failed, by name.
+    /// The failed specs and suite nodes, sorted by name.
     pub members: Vec<Member<'a>>,
 }
 
-/// A cause that has a name.
+/// A recognized failure cause, with advice on how to fix it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecognizedCause {
     /// What is wrong.
     pub title: String,
     /// What to do.
     pub advice: String,
-    /// What the cluster has shown of it; empty if it is only known from the text of the failures.
+    /// Evidence from the cluster; empty if the cause was recognized only from the text of the failures.
     pub proof: Vec<String>,
-    /// The nodes where it was seen.
+    /// The nodes where the cause was seen.
     pub nodes: BTreeSet<String>,
 }
 
 /// A spec or suite node that failed, and where.
 #[derive(Clone, Debug)]
 pub struct Member<'a> {
-    /// Its full text.
+    /// The spec's full text.
     pub name: &'a str,
-    /// Its failures, each with the index of its target. The same target comes more than once for suite nodes, which
+    /// The spec's failures, each with the index of its target. A target can occur more than once for suite nodes, which
     /// run in each process.
     pub failures: Vec<(usize, &'a Failure)>,
 }
@@ -84,7 +84,7 @@ impl Cause<'_> {
     }
 }
 
-/// What a summary says about the failures of a target. The names are squeezed.
+/// The specs of a target that `run.json` records as lost or timed out. Whitespace in the names is collapsed.
 struct LostOrTimedOutSpecs {
     lost: BTreeSet<String>,
     over_time: BTreeSet<String>,
@@ -112,7 +112,7 @@ impl LostOrTimedOutSpecs {
     }
 }
 
-/// The known cause of a failure. What the cluster has shown says more than what the spec has printed.
+/// Identifies the known cause of a failure. Cluster evidence takes precedence over the spec's output.
 #[must_use]
 pub fn known_cause(
     failure: &Failure,
@@ -141,10 +141,10 @@ fn find_proven_cause(
     explain_failure(&failure.name, failed, &printed_events(failure), observations, is_kubernetes)
 }
 
-/// All failures of a run by cause: first what failed, with known causes first, and then the most frequent one.
+/// Groups all failures of a run by cause. Sorted by [`Kind`], then known causes first, then by descending frequency.
 #[must_use]
 pub fn causes(run: &Run) -> Vec<Cause<'_>> {
-    // By kind, by whether the cause is known, and by its key or the general message.
+    // The kind, whether the cause is known, and the cause's key or else the normalized message.
     type Key = (Kind, bool, String);
     let outcomes = run.outcomes();
     let mut members: BTreeMap<(Key, &str), Member<'_>> = BTreeMap::new();
@@ -160,7 +160,7 @@ pub fn causes(run: &Run) -> Vec<Cause<'_>> {
                 (lost_or_timed_out.kind(failure, outcome), target.evidence.observations(failure));
             let diagnosis = match kind {
                 Kind::Failed => find_proven_cause(failure, evidence, is_kubernetes),
-                // A spec that took too long has failed if the cluster shows what it waited for.
+                // A timeout counts as a failure if cluster evidence shows what the spec was waiting for.
                 Kind::OverTime => {
                     let timeout = Failure { message: "timed out".to_owned(), ..failure.clone() };
                     find_proven_cause(&timeout, evidence, is_kubernetes)

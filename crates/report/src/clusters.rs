@@ -1,4 +1,4 @@
-//! What each cluster of a target has contributed, and whether failures concentrate on one of them.
+//! Breaks down a target's results by cluster, and detects failures that concentrate on one cluster.
 
 use std::collections::BTreeSet;
 
@@ -13,35 +13,35 @@ use serde::Serialize;
 
 use crate::reading::{ExecutionOutcome, SpecExecution};
 
-/// Fewer failures than this are on one cluster by chance.
+/// Fewer failures than this may fall on one cluster by chance.
 const MIN_CONCENTRATED_FAILURES: u32 = 3;
 
-/// How many times higher their rate must be there than on the other clusters.
+/// A cluster is reported if its failure rate is this many times that of the other clusters.
 const MIN_FAILURE_RATE_RATIO: u64 = 4;
 
-/// The clusters of a target.
+/// A target's results, broken down by cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ClusterBreakdown {
     /// The target's name.
     pub target: String,
-    /// Its clusters, also those that ran nothing.
+    /// One row per cluster, including clusters that ran nothing.
     pub clusters: Vec<ClusterRow>,
 }
 
-/// One cluster's part in a target.
+/// One cluster's share of a target's results.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct ClusterRow {
     /// The cluster's name.
     pub name: String,
     /// How many specs passed there.
     pub passed: u32,
-    /// How many failed.
+    /// How many specs failed on the cluster.
     pub failed: u32,
-    /// How many of the skips that count it has tried.
+    /// How many of the target's skipped specs were attempted on this cluster.
     pub skipped: u32,
     /// How many attempts were lost.
     pub lost: u32,
-    /// `used`, or why it was not or no longer, for people.
+    /// `used`, or a human-readable reason why the cluster was never or is no longer used.
     pub state: String,
     /// The specs and suite nodes that failed there, or whose last attempt was lost there.
     pub failures: BTreeSet<String>,
@@ -49,7 +49,8 @@ pub struct ClusterRow {
     has_run_suite: bool,
 }
 
-/// Where something ran. The report has the specs of each session one after the other.
+/// The cluster on which a spec or suite node ran. Relies on the report listing specs in the order of their sessions
+/// (Ginkgo runs, each on one cluster).
 pub(crate) fn cluster_of<'a>(target: &'a TargetJson, execution: &SpecExecution) -> Option<&'a str> {
     let mut end = 0_usize;
     let session = target.sessions.iter().find(|session| {
@@ -60,7 +61,7 @@ pub(crate) fn cluster_of<'a>(target: &'a TargetJson, execution: &SpecExecution) 
 }
 
 impl ClusterBreakdown {
-    /// Sums up what ran in each target of a run, if one of them has several clusters.
+    /// Returns a breakdown for each target of a run, or nothing if no target has several clusters.
     #[must_use]
     pub fn for_run<'a>(
         run: &RunJson,
@@ -105,7 +106,7 @@ impl ClusterBreakdown {
         self.clusters.len() > 1
     }
 
-    /// Counts each skip for all clusters that have tried it, and not only for the one whose report counts.
+    /// Counts a skipped spec for every cluster that attempted it, not only for the cluster whose report was kept.
     pub fn count_skips_per_cluster(
         &mut self,
         unchecked: &[UncheckedSkips],
@@ -140,7 +141,7 @@ impl ClusterBreakdown {
             };
             let (failed_here, failed_elsewhere, ran_elsewhere) =
                 (u64::from(row.failed), sum(|row| row.failed), sum(ClusterRow::executed_count));
-            // One more is assumed elsewhere, so that a cluster that ran little proves nothing.
+            // Assume one extra failure elsewhere, so that clusters that ran few specs prove nothing.
             let stands_out = failed_here * ran_elsewhere
                 >= MIN_FAILURE_RATE_RATIO
                     * (failed_elsewhere + 1)

@@ -1,4 +1,4 @@
-//! Functions, a field, and words of earlier releases.
+//! Backward compatibility with the API and the stored values of earlier releases.
 
 use std::ops::Deref;
 use std::sync::LazyLock;
@@ -11,7 +11,7 @@ use crate::input::Run;
 use crate::page::{TargetDetails, render_standalone};
 use crate::signs::Sign;
 
-/// The whole page. It stays below some megabytes, however much the specs have printed.
+/// Renders the HTML report. It stays within a few megabytes, however much the specs have printed.
 #[must_use]
 pub fn page(run: &Run) -> String {
     page_with_plugins(run, &[])
@@ -23,7 +23,7 @@ pub fn page_with_plugins(run: &Run, plugins: &[Vec<PluginJson>]) -> String {
     render_standalone(run, plugins, &TargetDetails::default())
 }
 
-/// The sentence about a cancel. A program that does not know its user stores "somebody".
+/// Describes who cancelled a run. The stored value "somebody" means that the user is unknown.
 pub(crate) fn describe_cancellation(by: &str) -> String {
     match by {
         "" | "somebody" => "Cancelled.".to_owned(),
@@ -32,15 +32,16 @@ pub(crate) fn describe_cancellation(by: &str) -> String {
     }
 }
 
-/// The field that a [`Cause`] had before 0.3.0. A cause dereferences to this, so `cause.sign` can still be read.
+/// Holds the `sign` field, which [`Cause`] had before 0.3.0. A `Cause` dereferences to this struct, so `cause.sign` can
+/// still be read.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Signed {
-    /// The sign of [`Cause::known`]. A cause that only the evidence of a cluster can show has none.
+    /// The failure signature of [`Cause::known`]; `None` for causes that only cluster evidence can reveal.
     pub sign: Option<&'static Sign>,
 }
 
-// Another field would break the programs that write a `Cause` as a literal.
+// Adding a field would break callers that build a `Cause` with a struct literal.
 impl Deref for Cause<'_> {
     type Target = Signed;
 

@@ -1,4 +1,4 @@
-//! The evidence of a target: which failure each file belongs to.
+//! Indexes the cluster diagnostics (evidence) that workers collected for a target, and matches them to failures.
 
 use std::collections::BTreeMap;
 
@@ -12,20 +12,21 @@ use multibeam_text::{count, size};
 pub use crate::compat::evidence_names::*;
 use crate::reading::Failure;
 
-/// All that workers have seen of the clusters of a target.
+/// All evidence that workers collected from a target's clusters.
 #[derive(Clone, Debug, Default)]
 pub struct TargetEvidence {
-    /// By their names, without a spec.
+    /// Cluster-wide evidence, by cluster name.
     clusters: BTreeMap<String, Evidence>,
-    /// By the squeezed text of the spec.
+    /// Per-spec evidence, by the spec's text with whitespace collapsed.
     specs: BTreeMap<String, Vec<FailedSpecRecord>>,
-    /// The checkups and the latest suspicions of each cluster, by its name.
+    /// For each cluster name: the results of its requirement checks (checkups), and the latest faults that were
+    /// suspected but not proven (suspicions).
     requirements: BTreeMap<String, RequirementEvidence>,
-    /// The files that went with their coordinator.
+    /// The evidence files that were lost because only a coordinator had a copy.
     pub(crate) lost_files: Option<OmittedFiles>,
 }
 
-/// The file of a failed spec, without what it says about the cluster.
+/// The evidence file of a failed spec, without its cluster-wide part.
 #[derive(Clone, Debug)]
 struct FailedSpecRecord {
     directory: String,
@@ -37,15 +38,15 @@ struct FailedSpecRecord {
 /// The evidence of one failure.
 #[derive(Clone, Copy, Debug)]
 pub struct FailureEvidence<'a> {
-    /// Its folder, below that of its target.
+    /// The evidence directory, relative to the target's directory.
     pub folder: &'a str,
-    /// What its spec had in the cluster.
+    /// The spec's resources in the cluster.
     pub spec: &'a Spec,
-    /// What was seen of that cluster in the whole run.
+    /// Observations of that cluster over the whole run.
     pub cluster: &'a Evidence,
 }
 
-/// Says which files are gone, and why.
+/// Describes which evidence files were lost, and why.
 #[doc(hidden)]
 #[must_use]
 pub fn describe_lost_files(lost: &OmittedFiles) -> String {
@@ -59,14 +60,14 @@ pub fn describe_lost_files(lost: &OmittedFiles) -> String {
 }
 
 impl TargetEvidence {
-    /// Notes the files that are gone.
+    /// Records which evidence files were lost.
     #[doc(hidden)]
     #[must_use]
     pub fn with_lost_files(self, lost_files: Option<OmittedFiles>) -> Self {
         Self { lost_files, ..self }
     }
 
-    /// Adds the file in a folder below that of the target.
+    /// Adds the evidence file from `directory`, which is relative to the target's directory.
     pub fn add(&mut self, directory: &str, evidence: Evidence) {
         self.add_evidence_file(
             directory,
@@ -74,7 +75,8 @@ impl TargetEvidence {
         );
     }
 
-    /// Like [`Self::add`], with all keys of the file.
+    /// Adds the evidence file from `directory`. Unlike [`Self::add`], this includes the results of the cluster's
+    /// requirement checks.
     #[doc(hidden)]
     pub fn add_evidence_file(
         &mut self,
@@ -107,14 +109,14 @@ impl TargetEvidence {
         }
     }
 
-    /// The evidence of a failure. That of an attempt that was lost has another time.
+    /// Returns the evidence of a failure. Matches by time as well as by name, to exclude lost attempts.
     #[must_use]
     pub fn of(&self, failure: &Failure) -> Option<FailureEvidence<'_>> {
         let FailedSpecRecord { directory, cluster, spec, .. } = self.find(failure)?;
         Some(FailureEvidence { folder: directory, spec, cluster: self.clusters.get(cluster)? })
     }
 
-    /// All that the cause of a failure is found in.
+    /// All observations from which the cause of a failure is diagnosed.
     pub(crate) fn observations(&self, failure: &Failure) -> Option<FailureObservations<'_>> {
         let FailedSpecRecord { cluster, spec, requirements, .. } = self.find(failure)?;
         let RequirementEvidence { checkups, suspicions, .. } = self.requirements.get(cluster)?;
@@ -130,7 +132,7 @@ impl TargetEvidence {
 
     fn find(&self, failure: &Failure) -> Option<&FailedSpecRecord> {
         let name = squeeze(&failure.name);
-        // Suite nodes have their type in front.
+        // The name of a suite node is prefixed with its type.
         let text = || name.strip_prefix('[')?.split_once(']').map(|(_, text)| text.trim_start());
         let mut candidates = self.specs.get(&name).or_else(|| self.specs.get(text()?))?.iter();
         candidates.find(|FailedSpecRecord { spec, .. }| {
@@ -138,7 +140,7 @@ impl TargetEvidence {
         })
     }
 
-    /// What went wrong with nodes and system pods, each with the name of its cluster.
+    /// Incidents on nodes and system pods, each with the name of its cluster.
     pub fn incidents(&self) -> impl Iterator<Item = (&str, &Incident)> {
         self.clusters.iter().flat_map(|(name, cluster)| {
             cluster.incidents.iter().map(move |incident| (name.as_str(), incident))

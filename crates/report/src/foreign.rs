@@ -1,4 +1,4 @@
-//! What the page shows of another tool's results, which have no summary.
+//! Builds the input of the HTML report from other tools' results, which have no `run.json`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -28,11 +28,11 @@ use crate::reading::{Failure, ReportCollector, ReportedResults, read_memory};
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct ForeignResults {
-    /// What the page shows, without certificates.
+    /// The input of the HTML report, without certification results.
     pub run: Run,
-    /// For each target, the directories with its results, below the path.
+    /// For each target, the directories with its results, relative to the path that was read.
     pub directories: Vec<Vec<String>>,
-    /// What was left out, or is not understood.
+    /// Warnings about input that was ignored or not understood.
     pub warnings: Vec<Warning>,
     /// For each target, the specs that skipped themselves.
     #[doc(hidden)]
@@ -42,7 +42,7 @@ pub struct ForeignResults {
 /// Reads the results of another tool at the time `now`.
 ///
 /// # Errors
-/// When there are none, or one of their files cannot be read.
+/// When the path has no results, or a result file cannot be read.
 pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
     let mut collectors: BTreeMap<String, ReportCollector> = BTreeMap::new();
     let mut observer = |directory: &str, summary: &SpecSummary, raw: &RawValue| {
@@ -76,7 +76,7 @@ pub fn read(path: &Path, now: Timestamp) -> Result<ForeignResults, ReadError> {
     Ok(ForeignResults { run, directories, warnings: results.warnings, omissions })
 }
 
-/// What the page shows of one report of Ginkgo that is in memory.
+/// Builds the input of the HTML report from one in-memory Ginkgo report.
 #[doc(hidden)]
 pub fn run_from_memory_report(report: &MemorySource) -> Result<Run, ReportError> {
     let reported = read_memory(report)?;
@@ -85,7 +85,7 @@ pub fn run_from_memory_report(report: &MemorySource) -> Result<Run, ReportError>
     Ok(Run { summary, timeline: Timeline::default(), targets, earlier: Vec::new(), commands: None })
 }
 
-/// Adds the outcomes of a target, and those of its failures that no report of Ginkgo has.
+/// Adds a target's outcomes, and any failures that are in no Ginkgo report.
 fn with_tests(mut reported: ReportedResults, mut target: TargetRun) -> ReportedResults {
     let already_reported =
         BTreeSet::from_iter(reported.failures.iter().map(|failure| failure.name.clone()));
@@ -96,7 +96,7 @@ fn with_tests(mut reported: ReportedResults, mut target: TargetRun) -> ReportedR
     {
         let Some(mut failure) = failure_from_outcome(&test.name, &test.outcome) else { continue };
         if let Some(printed) = test.printed.take() {
-            // Other tools than Ginkgo have the stack or the output in the text of the failure.
+            // Tools other than Ginkgo put the stack trace or the output in the failure's text.
             let has_details_in_failure_text = printed.output.text.is_empty()
                 && fold(printed.failure.text.trim()) != failure.message;
             let log = if has_details_in_failure_text { &printed.failure } else { &printed.output };
@@ -113,7 +113,7 @@ fn with_tests(mut reported: ReportedResults, mut target: TargetRun) -> ReportedR
     }
 }
 
-/// Adds tests that are in no report of Ginkgo, such as those of plugins.
+/// Adds tests that are in no Ginkgo report, such as plugin results.
 pub fn add_tests(reported: &mut ReportedResults, tests: Vec<Test>) {
     let mut target = TargetRun::default();
     target.tests = tests;
@@ -123,7 +123,7 @@ pub fn add_tests(reported: &mut ReportedResults, tests: Vec<Test>) {
     reported.outcomes.suite_nodes.extend(more.outcomes.suite_nodes);
 }
 
-/// What outcomes alone tell about a target: names, states, and messages.
+/// Builds a target's results from outcomes alone: names, states, and messages.
 #[must_use]
 pub fn reported(outcomes: Outcomes) -> ReportedResults {
     let failures =
@@ -137,7 +137,7 @@ fn failure_from_outcome(name: &str, outcome: &Outcome) -> Option<Failure> {
     Some(Failure { name, state, message, ..Failure::default() })
 }
 
-/// The summary of a run that Multibeam has not made. Its targets are named after the results.
+/// Synthesizes a `run.json` for another tool's run. Its targets are named after the results.
 #[must_use]
 pub fn summary(name: &str, started: i64, targets: &[ReportedResults]) -> RunJson {
     let end = |target: &ReportedResults| {

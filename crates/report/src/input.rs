@@ -1,4 +1,4 @@
-//! What the page of a run is made from.
+//! The input data of a run's HTML report.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -14,37 +14,37 @@ pub use crate::compat::input_names::*;
 use crate::evidence::TargetEvidence;
 use crate::reading::ReportedResults;
 
-/// A run.
+/// All data about a run that the HTML report shows.
 #[derive(Clone, Debug)]
 pub struct Run {
-    /// Its summary.
+    /// The contents of `run.json`.
     pub summary: RunJson,
-    /// Its plan and when things went wrong; empty if that is not known.
+    /// The planned schedule and the times of incidents; empty if unknown.
     pub timeline: Timeline,
-    /// What is known of its targets, in the order of the summary.
+    /// The targets, in the same order as in `summary`.
     pub targets: Vec<Target>,
-    /// The outcomes of earlier runs, which show since when something fails.
+    /// The outcomes of earlier runs, which show when a spec started failing.
     pub earlier: Vec<Outcomes>,
-    /// The commands that belong to the run; `None` for results of other tools. Those of a merged run are empty.
+    /// Shell commands for this run; `None` for other tools' results, and empty for a merged run.
     pub commands: Option<Commands>,
 }
 
-/// A target.
+/// All data about a target that the HTML report shows.
 #[derive(Clone, Debug, Default)]
 pub struct Target {
-    /// What its report says.
+    /// The results from the target's Ginkgo report.
     pub reported: ReportedResults,
-    /// What its workers have seen of its clusters.
+    /// The diagnostics that workers collected from the target's clusters.
     pub evidence: TargetEvidence,
-    /// Whether its results prove conformance; `None` if they have nothing to do with it.
+    /// Whether the results prove conformance; `None` if they are not conformance results.
     pub certificate: Option<Certificate>,
-    /// The version of Kubernetes that its suite belongs to, if that is known.
+    /// The Kubernetes version of the target's suite, if known.
     pub version: Option<String>,
     /// The tag of that version in Kubernetes' repository.
     pub tag: Option<String>,
 }
 
-/// Commands that users can paste into a shell. Each ends where the name of a spec follows.
+/// Commands that users can paste into a shell. Each is a prefix, to which a spec's name is appended.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Commands {
     /// Runs one spec again.
@@ -58,54 +58,54 @@ pub struct Commands {
 pub enum Answer {
     /// The results prove conformance.
     Yes,
-    /// Something that is needed for an answer is missing.
+    /// Information needed to decide is missing.
     Unknown,
     /// The results do not prove conformance.
     No,
 }
 
-/// What `multibeam verify` says about a target.
+/// The result of `multibeam verify` for a target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Certificate {
-    /// The answer.
+    /// Whether the results prove conformance.
     pub answer: Answer,
-    /// The release that it is about; empty if it is unknown.
+    /// The Kubernetes release that was checked against; empty if unknown.
     pub release: String,
     /// How many tests the release requires.
     pub required: usize,
     /// How many of these passed; `None` if that is unknown.
     pub passed: Option<usize>,
-    /// What is wrong, the most serious first.
+    /// The rule violations, most serious first.
     pub problems: Vec<Problem>,
-    /// The list of conformance tests, by their texts with single spaces.
+    /// The list of conformance tests, by spec text with whitespace collapsed.
     pub listed: BTreeMap<String, ConformanceListEntry>,
 }
 
-/// What the list of conformance tests says about one of them.
+/// An entry in the list of conformance tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConformanceListEntry {
-    /// The release that promoted it; empty if it is unknown.
+    /// The release that promoted the test to conformance; empty if unknown.
     pub since: String,
-    /// What it demands of a cluster; empty if it is unknown.
+    /// The behavior that the test requires of a cluster; empty if unknown.
     pub description: String,
 }
 
-/// A broken rule.
+/// A violated certification rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
     /// What is wrong, in a few words: `required tests are missing`.
     pub title: String,
     /// What to do.
     pub advice: String,
-    /// Whether it prevents a certificate.
+    /// Whether the problem prevents certification.
     pub counts: bool,
-    /// Each mistake.
+    /// The individual violations.
     pub findings: Vec<String>,
 }
 
 impl Run {
-    /// The run with the ends that the reader gives its targets, for results without a conclusion: a target without a
-    /// failure is incomplete if all of its specs were skipped, or if its verdict is that it failed.
+    /// Corrects the verdicts of results that come without Multibeam's final evaluation. By the reader crate's rules, a
+    /// target without failures is incomplete if all its specs were skipped, or if its verdict is nevertheless `failed`.
     pub(crate) fn with_corrected_verdicts(&self) -> Cow<'_, Self> {
         let mut run = Cow::Borrowed(self);
         for (index, (summary, target)) in self.summary.targets.iter().zip(&self.targets).enumerate()
@@ -127,7 +127,7 @@ impl Run {
         run
     }
 
-    /// What each cluster has contributed, if a target has several.
+    /// The results by cluster; empty unless a target has several clusters.
     #[doc(hidden)]
     #[must_use]
     pub fn cluster_breakdowns(&self) -> Vec<ClusterBreakdown> {

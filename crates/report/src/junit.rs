@@ -1,4 +1,4 @@
-//! What Ginkgo writes about a failure into a JUnit file, which is all that Sonobuoy and Hydrophone keep.
+//! Extracts failure details from Ginkgo's JUnit output, the only report that Sonobuoy and Hydrophone keep.
 
 use std::sync::LazyLock;
 
@@ -8,14 +8,15 @@ use regex::Regex;
 use crate::log::{MAX_LOG, append_lines, parse_printed_events};
 use crate::reading::Failure;
 
-/// The line after a message, and the line with which a spec's own code begins.
+/// Patterns for two source locations: the failure's, on the line after its message, and that of the spec's `It`.
 static LOCATION_PATTERNS: LazyLock<[Regex; 2]> = LazyLock::new(|| {
     [r"(?m)^In \[[^\n]*\] at: (\S+:\d+).*\n?", r"(?m)^> Enter \[It\] .* - (\S+:\d+) @ "].map(
         |pattern| Regex::new(pattern).expect("the pattern is a constant, and a test compiles it"),
     )
 });
 
-/// Adds what the text of a `failure` element and the log of its case say. `truncated_bytes` bytes follow the log.
+/// Fills in a failure's source locations, events, and log, from the text of a JUnit `failure` element and the log of
+/// its test case. `truncated_bytes` were cut from the end of the log.
 pub fn add_details(failure: &mut Failure, text: &str, log: &str, truncated_bytes: usize) {
     let [failure_pattern, spec_pattern] = &*LOCATION_PATTERNS;
     let find_location =

@@ -1,10 +1,10 @@
-//! The page of one run: whether it can be certified, why specs failed, and when everything ran.
+//! The HTML report of one run: whether it can be certified, why specs failed, and when everything ran.
 //!
-//! [`reading`] reads Ginkgo's report of each target as a stream. [`causes`], [`moments`], and [`timeline`] draw the
-//! conclusions, and [`page`] writes them down.
+//! [`reading`] streams each target's Ginkgo report. [`causes`] groups the failures, [`moments`] detects outages,
+//! [`timeline`] reconstructs when specs ran, and [`page`] renders the HTML.
 //!
-//! Only [`foreign::read`] opens files, through the reader, and nothing reads a clock. The same results give the same bytes. Whatever a suite prints stays
-//! text.
+//! Only [`foreign::read`] opens files, through the reader crate, and nothing reads a clock, so the same results give
+//! the same bytes. Suite output is always escaped.
 
 pub mod causes;
 #[doc(hidden)]

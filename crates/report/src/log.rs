@@ -1,5 +1,4 @@
-//! The part of a log that belongs to one spec: what its author said it does (its steps), what it printed, and the
-//! events of its namespace.
+//! Extracts a spec's log from its Ginkgo report: its `By()` steps, its output, and the events of its namespace.
 
 use std::ops::Range;
 use std::sync::LazyLock;
@@ -16,7 +15,7 @@ pub const MAX_LOG: usize = 32 << 10;
 #[deprecated(note = "use `MAX_LOG`")]
 pub const MOST_LOG: usize = MAX_LOG;
 
-/// Longer lines are cut. They are dumps of whole objects.
+/// Longer lines are truncated. They are dumps of whole objects.
 const MAX_LINE_BYTES: usize = 1 << 10;
 
 /// How many steps of a spec are listed. The others are only in its log.
@@ -31,23 +30,23 @@ const MAX_EVENTS: usize = 100;
 /// A step of a spec: a `By()` in its source.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Step {
-    /// What it does.
+    /// The step's description.
     pub text: String,
-    /// When it began, in nanoseconds since 1970.
+    /// When the step started, in nanoseconds since 1970.
     pub at: i64,
-    /// When the step was over at the latest, such as with the end of its BeforeEach. A later
-    /// failure has nothing to do with it.
+    /// The latest time at which the step can have ended, such as the end of its BeforeEach. Later failures are
+    /// unrelated to the step.
     pub until: Option<i64>,
 }
 
-/// An event of a Kubernetes object. Suites of Kubernetes print those of a spec's namespace when it fails.
+/// A Kubernetes event. When a spec fails, Kubernetes' suites print the events of its namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Event {
-    /// When it was first seen, as the suite printed it.
+    /// When the event was first seen, as the suite printed it.
     pub at: String,
     /// The name of the object.
     pub object: String,
-    /// Who reported it.
+    /// The component that reported the event.
     pub source: String,
     /// The reason, such as `FailedScheduling`.
     pub reason: String,
@@ -58,27 +57,27 @@ pub struct Event {
 /// The log of a spec around its failure.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Log {
-    /// The end of what came before the failure.
+    /// The last output before the failure.
     pub before: String,
-    /// How many bytes before that are left out.
+    /// How many bytes were truncated from the start of `before`.
     pub left_before: usize,
-    /// The beginning of what came after it.
+    /// The first output after the failure.
     pub after: String,
-    /// How many bytes after that are left out.
+    /// How many bytes were truncated from the end of `after`.
     pub left_after: usize,
 }
 
-/// As the framework of Kubernetes' suites prints an event (`test/e2e/framework/debug`).
+/// Matches an event as Kubernetes' e2e framework prints it (`test/e2e/framework/debug`).
 static EVENT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r"(?m)\bAt (?P<at>[^\n]{1,64}?) - event for (?P<object>[^\n:]{1,300}): \{(?P<source>[^}\n]{0,300})\} (?P<reason>[A-Za-z]{1,100}): (?P<message>[^\n]*)$")
         .expect("the pattern is a constant, and a test compiles it")
 });
 
-/// The steps of a spec, in order, and how many more there are.
+/// The steps of a spec, in order, and how many were omitted.
 pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
     let starts =
         report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::ByStart);
-    // The last ones are closest to the failure.
+    // Keep the last steps, which are closest to the failure.
     let omitted = starts.clone().count().saturating_sub(MAX_STEPS);
     let ends =
         report.spec_events.iter().filter(|event| event.spec_event_type == SpecEventType::NodeEnd);
@@ -99,16 +98,17 @@ pub(crate) fn spec_steps(report: &SpecReport) -> (Vec<Step>, usize) {
     (steps.collect(), omitted)
 }
 
-/// The places in the timeline of the last steps that did not lead to the failure.
+/// The timeline positions of trailing steps that did not lead to the failure.
 ///
-/// Ginkgo dates a failure after the deferred calls of its node, and these often have steps. So the
-/// failure's stack decides: its step is the latest one that stands closest above one of its calls.
+/// Ginkgo timestamps a failure only after deferred calls have run, and those calls often have steps of their own. So
+/// the stack trace decides: for each frame, take the nearest step above that frame's line in the source. The latest of
+/// these steps led to the failure.
 fn unrelated_steps(report: &SpecReport) -> Range<i64> {
     let failure = &report.failure;
     let failure_order = failure.timeline_location.order;
     let lines = failure.location.full_stack_trace.lines().take(MAX_STACK_LINES);
     let frames: Vec<(&str, i64)> = lines.filter_map(parse_stack_frame).collect();
-    // A timeout or an interrupt is dated when it happens.
+    // A timeout or an interrupt is timestamped when it happens.
     if frames.is_empty() || !matches!(report.state, SpecState::Failed | SpecState::Panicked) {
         return 0..0;
     }
@@ -134,7 +134,7 @@ fn parse_stack_frame(line: &str) -> Option<(&str, i64)> {
     Some((file, rest.split(' ').next()?.parse().ok()?))
 }
 
-/// The events that the spec has printed, and how many more there are.
+/// The events that the spec printed, and how many were omitted.
 pub(crate) fn parse_printed_events(output: &str) -> (Vec<Event>, usize) {
     let mut matched = EVENT.captures_iter(output).map(|matched| Event {
         at: matched["at"].to_owned(),
@@ -147,7 +147,7 @@ pub(crate) fn parse_printed_events(output: &str) -> (Vec<Event>, usize) {
     (events, matched.count())
 }
 
-/// What the spec printed, with its steps in between, as in `e2e.log`.
+/// The spec's output, interleaved with its steps as in `e2e.log`.
 pub(crate) fn spec_log(report: &SpecReport) -> Log {
     let output = report.captured_ginkgo_writer_output.as_str();
     let failure_location = &report.failure.timeline_location;
@@ -183,13 +183,13 @@ pub(crate) fn spec_log(report: &SpecReport) -> Log {
     log
 }
 
-/// A position in a text: not before `cursor`, and not within a character.
+/// Clamps `offset` to a character boundary of `text`, at or after `cursor`.
 fn clamp_offset(text: &str, offset: i64, cursor: usize) -> usize {
     let offset = usize::try_from(offset).unwrap_or(0).clamp(cursor, text.len());
     text.ceil_char_boundary(offset)
 }
 
-/// Adds lines, without colours and without the rest of long ones.
+/// Appends `text`, stripping colors and truncating long lines.
 pub(crate) fn append_lines(buffer: &mut String, text: &str) {
     if !buffer.is_empty() && !buffer.ends_with('\n') && !text.is_empty() {
         buffer.push('\n');
@@ -204,7 +204,7 @@ pub(crate) fn append_lines(buffer: &mut String, text: &str) {
     }
 }
 
-/// A single line of limited length.
+/// Truncates a line to [`MAX_LINE_BYTES`], and notes how much was removed.
 fn truncate_line(text: &str) -> String {
     let text = text.trim_end();
     let end = text.floor_char_boundary(MAX_LINE_BYTES);
@@ -220,7 +220,7 @@ pub(crate) fn unix_nanos(time: &GoTime) -> i64 {
 }
 
 impl Log {
-    /// Keeps only so many bytes on each side of the failure, in whole lines where that is possible.
+    /// Keeps at most `bytes` on each side of the failure, in whole lines where possible.
     pub fn shrink(&mut self, bytes: usize) {
         if self.before.len() > bytes {
             let from = self.before.ceil_char_boundary(self.before.len() - bytes);

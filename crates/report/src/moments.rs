@@ -1,19 +1,18 @@
-//! Finds moments at which nearly everything failed on a cluster that works otherwise: an outage rather than many
-//! mistakes.
+//! Detects outages: periods in which nearly every spec failed on an otherwise healthy cluster.
 
 pub use crate::compat::moments_names::*;
 use crate::reading::{ExecutionOutcome, SpecExecution};
 
-/// How many specs must have failed.
+/// The fewest failed specs that count as an outage.
 const MIN_FAILURES: usize = 4;
 
-/// At most one in so many of the specs that ended meanwhile may have passed.
+/// At most one in this many specs that finished during an outage may have passed.
 const MIN_SPECS_PER_PASS: usize = 5;
 
-/// The rest of the cluster's specs must have at least so many passes for each failure of the moment.
+/// For each failure in an outage, at least this many specs must have passed outside it.
 const MIN_OUTSIDE_PASSES_PER_FAILURE: usize = 2;
 
-/// A moment at which nearly everything failed.
+/// A period in which nearly every spec failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SuspectedOutage {
     /// When the first of the specs failed, in nanoseconds since 1970.
@@ -22,11 +21,11 @@ pub struct SuspectedOutage {
     pub to: i64,
     /// How many specs failed.
     pub failed: usize,
-    /// How many specs ended meanwhile.
+    /// How many specs finished in this period.
     pub ended: usize,
 }
 
-/// The moments of a cluster, out of everything that ran there.
+/// Finds the outages of a cluster, given everything that ran on it.
 #[must_use]
 pub fn find_outages<'a>(ran: impl IntoIterator<Item = &'a SpecExecution>) -> Vec<SuspectedOutage> {
     let mut specs: Vec<(i64, bool)> = ran
@@ -54,8 +53,8 @@ pub fn find_outages<'a>(ran: impl IntoIterator<Item = &'a SpecExecution>) -> Vec
     outages
 }
 
-/// The longest stretch from here that begins and ends with a failure and has few passes: how many specs failed in
-/// it, and how many ended.
+/// Finds the longest prefix of `specs` that starts and ends with a failure and has few passes. Returns its number of
+/// failures and its length.
 fn longest_failing_prefix(specs: &[(i64, bool)]) -> Option<(usize, usize)> {
     let (mut failed, mut best) = (0, None);
     for (index, (_, has_failed)) in specs.iter().enumerate() {
@@ -65,7 +64,7 @@ fn longest_failing_prefix(specs: &[(i64, bool)]) -> Option<(usize, usize)> {
         if *has_failed && failed >= MIN_FAILURES && passed * MIN_SPECS_PER_PASS <= ended {
             best = Some((failed, ended));
         }
-        // It cannot get much better after that.
+        // Once passes outnumber failures, a longer prefix is unlikely to qualify.
         if passed > failed {
             break;
         }

@@ -1,14 +1,15 @@
-//! What the summary and the page of a run say about the specs that did not run.
+//! Explains why specs did not run, for a run's summary and HTML report.
 
 use multibeam_compare::gaps::skipped_by_reason;
 use multibeam_ginkgo::argv::given::take;
 use multibeam_reader::roster::{Omissions, Roster};
 use multibeam_results::{RunJson, TargetJson};
 
-/// The specs of a target that skipped themselves, and the terms of the user's filters that match no spec.
+/// The specs of a target that skipped themselves, and the terms of the user's filters that match no spec. `roster`
+/// lists the suite's selected and filtered specs.
 #[must_use]
 pub fn find_omissions(run: &RunJson, target: &TargetJson, roster: &Roster) -> Omissions {
-    // The patterns of modes and of reruns are not the user's.
+    // Modes and reruns generate their own patterns, which the user did not write.
     let has_user_filters = run.mode.is_none() && run.rerun_of.is_none();
     let is_roster_complete =
         target.verdict.is_some() && !(roster.selected.is_empty() && roster.filtered.is_empty());

@@ -1,4 +1,4 @@
-//! Writes the HTML page of a run.
+//! Renders the HTML report of a run.
 
 mod budget;
 mod certificate;
@@ -35,26 +35,26 @@ pub use crate::compat::{page, page_with_plugins};
 use crate::input::Run;
 use formatting::{count, format_date_time, format_duration, list, render_message};
 
-/// What only this page needs.
+/// CSS specific to this report.
 const STYLE: &str = include_str!("page/style.css");
 
 /// How many failures are linked to. Each link in a chart repeats the name of its spec.
 const MAX_LINKS: usize = 500;
 
-/// Links to the parts of the page that are about a failure, by its name.
+/// The link to each failure's details, by spec name.
 type Links<'a> = BTreeMap<&'a str, String>;
 
-/// What is known of the targets besides [`Run::targets`], by their index.
+/// Per-target data that supplements [`Run::targets`], in the same order.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct TargetDetails {
-    /// What did not run.
+    /// The specs that did not run.
     pub omissions: Vec<Omissions>,
     /// The list of required tests and its source; empty if there is none.
     pub required_test_lists: Vec<String>,
 }
 
-/// The whole page of results that have no files besides their reports.
+/// Renders the HTML report for results that have no files besides their test reports.
 #[doc(hidden)]
 #[must_use]
 pub fn render_standalone(
@@ -69,7 +69,7 @@ pub fn render_standalone(
     render_report(run, plugins, &summary, details, &run.cluster_breakdowns())
 }
 
-/// The whole page of a run with these plugins in each of its targets.
+/// Renders the HTML report of a run. `plugins` holds each target's plugin results.
 #[doc(hidden)]
 #[must_use]
 pub fn render_report(
@@ -82,7 +82,7 @@ pub fn render_report(
     let causes = causes(run);
     let mut links = Links::new();
     for (member, number) in causes.iter().flat_map(|cause| &cause.members).zip(1..=MAX_LINKS) {
-        // If it has several causes in several targets, the first one is linked.
+        // A spec with different causes in different targets links to the first.
         links.entry(member.name).or_insert_with(|| format!("#{}", failure_id(number)));
     }
     let (name, losses, empty) = (&display_name(run), losses::section(run, summary), html! {});
@@ -117,7 +117,7 @@ pub fn render_report(
         .render()
 }
 
-/// The name of a run. If nobody has given it one: what ran, and where.
+/// The run's name. An unnamed run is described by its suite and its clusters or targets.
 fn display_name(run: &Run) -> String {
     let summary = &run.summary;
     if !["", "run"].contains(&summary.name.as_str()) {
@@ -135,7 +135,7 @@ fn display_name(run: &Run) -> String {
     }
 }
 
-/// The id of a failure, by its number in the order of the page.
+/// The HTML id of the failure with this sequence number.
 fn failure_id(number: usize) -> String {
     format!("failure-{number}")
 }
@@ -180,7 +180,7 @@ fn introduction(run: &Run, summary: &Summary<'_>) -> Markup {
     }
 }
 
-/// How a verdict is shown.
+/// The badge state for a verdict.
 fn verdict_badge_state(verdict: Option<Verdict>) -> State {
     match verdict {
         Some(Verdict::Passed) => State::Passed,

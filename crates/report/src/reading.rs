@@ -18,20 +18,20 @@ pub use crate::compat::reading_names::*;
 use crate::log::{Event, Log, Step, parse_printed_events, spec_log, spec_steps, unix_nanos};
 use crate::page::formatting::format_duration;
 
-/// How much of a message is kept.
+/// Longer failure messages are truncated.
 const MAX_MESSAGE_BYTES: usize = 16 << 10;
 
-/// With more bytes of logs than this in memory, only the first failure with a message keeps its log.
+/// Beyond this many bytes of logs in memory, only the first failure with each distinct message keeps its log.
 const SOFT_LOG_LIMIT: usize = 24 << 20;
 
-/// What the report of a target says.
+/// The results in a target's Ginkgo report.
 #[derive(Clone, Debug, Default)]
 pub struct ReportedResults {
     /// How each spec ended.
     pub outcomes: Target,
-    /// Everything that ran, in the order of the file.
+    /// The specs and suite nodes that ran, in file order.
     pub ran: Vec<SpecExecution>,
-    /// What failed, in the order of the file.
+    /// The failures, in file order.
     pub failures: Vec<Failure>,
     /// The settings of the suite; absent without a JSON report.
     pub suite: Option<SuiteHeader>,
@@ -42,63 +42,63 @@ pub struct ReportedResults {
 /// A spec or suite node that ran.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SpecExecution {
-    /// Its full text. Suite nodes begin with their type in brackets.
+    /// The full text. For a suite node, it starts with the node's type in brackets.
     pub name: String,
-    /// Its position among all reports of the file.
+    /// The index among all spec reports in the file.
     pub position: usize,
-    /// The number of its process.
+    /// The Ginkgo process number.
     pub process: u32,
-    /// When it began, in nanoseconds since 1970.
+    /// The start time, in nanoseconds since 1970.
     pub from: i64,
-    /// When it ended.
+    /// The end time, in nanoseconds since 1970.
     pub to: i64,
-    /// How it ended.
+    /// The outcome.
     pub how: ExecutionOutcome,
-    /// Whether it is a suite node.
+    /// Whether this is a suite node, such as `BeforeSuite`, rather than a spec.
     pub is_node: bool,
-    /// Whether it has the label `Serial`, as the serial specs of Kubernetes do.
+    /// Whether the spec has the label `Serial`, as the serial specs of Kubernetes do.
     pub is_serial: bool,
 }
 
-/// How something ended.
+/// The outcome of a spec or suite node that ran.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ExecutionOutcome {
-    /// It passed.
+    /// The spec passed.
     Passed,
-    /// It skipped itself.
+    /// The spec skipped itself.
     Skipped,
-    /// It failed.
+    /// The spec failed.
     Failed,
 }
 
 /// A spec or suite node that failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Failure {
-    /// Its full text. Suite nodes begin with their type in brackets.
+    /// The full text. For a suite node, it starts with the node's type in brackets.
     pub name: String,
-    /// Ginkgo's word for how it ended, such as `failed` or `timedout`.
+    /// The Ginkgo state, such as `failed` or `timedout`.
     pub state: String,
-    /// The message, with only the state of the objects that it prints. For a panic, this includes what it said.
+    /// The failure message, with object dumps reduced to their state. For a panic, it includes the panic value.
     pub message: String,
-    /// The file and line where it failed; empty if they are not known.
+    /// The file and line of the failure; empty if unknown.
     pub place: String,
     /// The file and line of the spec itself. In Kubernetes' suites, a comment there describes the test.
     pub source: String,
-    /// The number of its process.
+    /// The Ginkgo process number.
     pub process: i64,
-    /// When it failed, in nanoseconds since 1970; 0 if that is not known.
+    /// When the spec failed, in nanoseconds since 1970; 0 if unknown.
     pub at: i64,
-    /// How long it ran, in nanoseconds.
+    /// How long the spec ran, in nanoseconds.
     pub took: i64,
-    /// Its steps.
+    /// The spec's `By()` steps.
     pub steps: Vec<Step>,
     /// How many earlier steps are left out.
     pub more_steps: usize,
-    /// The events of its namespace, as it printed them.
+    /// The namespace events that the spec printed.
     pub events: Vec<Event>,
     /// How many later events are left out.
     pub more_events: usize,
-    /// What it printed.
+    /// The spec's output around the failure.
     pub log: Log,
 }
 
@@ -109,7 +109,7 @@ impl Failure {
         self.steps.iter().rposition(|step| step.at <= self.at && is_still_running(step))
     }
 
-    /// Where the spec stood when it failed, such as `5m00s at the step "waiting for the pod"`.
+    /// The step at which the spec failed and the time spent in it, such as `5m00s at the step "waiting for the pod"`.
     #[doc(hidden)]
     #[must_use]
     pub fn describe_failed_step(&self) -> Option<String> {
@@ -138,7 +138,7 @@ pub(crate) fn read_memory(report: &MemorySource) -> Result<ReportedResults, Repo
     Ok(ReportedResults { suite: Some(report.suite().clone()), ..collector.reported })
 }
 
-/// Reads a report. Only what failed stays in memory, and of long logs only the part around the failure.
+/// Reads a report. Details are kept only for failures, and long logs only around the failure.
 ///
 /// # Errors
 /// If the input cannot be read, or is not a report.
@@ -146,7 +146,7 @@ pub fn read(report: impl Read) -> Result<ReportedResults, ReportError> {
     Ok(read_with_roster(report)?.0)
 }
 
-/// Like [`read`], with the specs that did not run.
+/// Like [`read`], but also returns the suite's [`Roster`], which includes the specs that did not run.
 ///
 /// # Errors
 /// As [`read`].
@@ -172,12 +172,12 @@ pub fn read_with_roster(report: impl Read) -> Result<(ReportedResults, Roster), 
     Ok((reported, roster))
 }
 
-/// A report that is being read.
+/// Accumulates results while a report is streamed.
 #[derive(Default)]
 pub(crate) struct ReportCollector {
     reported: ReportedResults,
     position: usize,
-    /// The bytes of the logs that are kept.
+    /// The total size of the retained logs.
     log_bytes: usize,
     /// The messages of the failures so far.
     messages: std::collections::BTreeSet<String>,
@@ -185,7 +185,7 @@ pub(crate) struct ReportCollector {
 }
 
 impl ReportCollector {
-    /// Takes the times of the next spec, and its details if it failed.
+    /// Records the times of the next spec, and its details if it failed.
     pub(crate) fn record_spec(&mut self, summary: &SpecSummary, raw: &RawValue) {
         self.add_execution(summary, self.position);
         self.position += 1;
@@ -260,7 +260,7 @@ impl ReportCollector {
     }
 }
 
-/// The whole message. For a panic, Ginkgo only says that there was one, and keeps its text apart.
+/// The failure message, followed by the panic value, which Ginkgo stores separately.
 fn failure_message(report: &SpecReport) -> String {
     let parts = [&report.failure.message, &report.failure.forwarded_panic].into_iter();
     let parts = parts.map(|part| part.trim_end()).filter(|part| !part.is_empty());

@@ -1,4 +1,4 @@
-//! The causes that the text of a failure shows. The rules are in [`multibeam_evidence::signs`].
+//! Matches failures against signatures of known causes ([`Sign`]). The rules are in [`multibeam_evidence::signs`].
 
 pub use multibeam_evidence::signs::Sign;
 use multibeam_evidence::signs::{PrintedEvent, find};
@@ -6,13 +6,13 @@ use multibeam_evidence::signs::{PrintedEvent, find};
 use crate::log::Event;
 use crate::reading::Failure;
 
-/// The sign in a failure. Its message says more than the events.
+/// The signature that a failure matches. The message takes precedence over the events.
 #[must_use]
 pub fn sign(failure: &Failure) -> Option<&'static Sign> {
     find(&failure.name, &failure.message, &printed_events(failure))
 }
 
-/// The sign in the message of a failure.
+/// The signature that a failure's message matches, ignoring events.
 #[must_use]
 pub fn in_message(failure: &Failure) -> Option<&'static Sign> {
     find(&failure.name, &failure.message, &[])

@@ -1,10 +1,9 @@
-//! Where a line of Kubernetes' source can be read: at the tag that the suite was built from.
+//! Builds GitHub links to lines of Kubernetes' source, at the tag that the suite was built from.
 
-/// The repository.
 const SOURCE_BASE_URL: &str = "https://github.com/kubernetes/kubernetes/blob";
 
-/// The address of a place such as `k8s.io/kubernetes/test/e2e/network/dns.go:52`; `None` if it is not in
-/// Kubernetes' repository.
+/// The URL of a location such as `k8s.io/kubernetes/test/e2e/network/dns.go:52`; `None` if it is not in Kubernetes'
+/// repository.
 #[must_use]
 pub fn address(location: &str, tag: &str) -> Option<String> {
     let (file, line) = location.rsplit_once(':')?;
@@ -18,7 +17,7 @@ pub fn address(location: &str, tag: &str) -> Option<String> {
         None if file.starts_with("test/e2e") => file.to_owned(),
         None => format!("vendor/{}", file.strip_prefix("k8s.io/").map(|_| file)?),
     };
-    // Kubernetes' own modules are links in the vendor directory.
+    // Kubernetes' own modules are symlinks from the vendor directory into `staging`.
     let path = match path.strip_prefix("vendor/k8s.io/") {
         Some(module) => format!("staging/src/k8s.io/{module}"),
         None => path,

@@ -1,4 +1,4 @@
-//! When everything ran, on which cluster and in which process, and what decided how long it took.
+//! Reconstructs a run's timeline: when each spec ran, on which cluster and process, and the critical path.
 
 use std::collections::BTreeSet;
 
@@ -8,56 +8,56 @@ use multibeam_results::run_json::LostAttemptJson;
 pub use crate::compat::timeline_names::*;
 use crate::reading::SpecExecution;
 
-/// What ran on a cluster in one session.
+/// The timeline of one session: a Ginkgo run on one cluster.
 #[derive(Clone, Debug)]
 pub struct Session<'a> {
     /// The cluster's name; all names if it is not known which of them ran what.
     pub cluster: String,
     /// Whether the session was lost.
     pub lost: bool,
-    /// When the first suite node or spec began, in nanoseconds since 1970.
+    /// When the first suite node or spec started, in nanoseconds since 1970.
     pub from: i64,
     /// When the last one ended.
     pub to: i64,
     /// The processes, by number.
     pub lanes: Vec<Lane<'a>>,
-    /// How its time was spent.
+    /// How the session's time was spent.
     pub phases: Phases<'a>,
 }
 
-/// What ran in a process, one after the other.
+/// The timeline of one Ginkgo process.
 #[derive(Clone, Debug, Default)]
 pub struct Lane<'a> {
-    /// Its number.
+    /// The process number.
     pub process: u32,
-    /// What it ran, in order.
+    /// The specs and suite nodes that the process ran, in order.
     pub ran: Vec<&'a SpecExecution>,
-    /// What was lost with it.
+    /// The attempts that were lost with the process.
     pub lost: Vec<&'a LostAttemptJson>,
 }
 
 /// How the time of a session was spent, in nanoseconds.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Phases<'a> {
-    /// Before the first spec: the before-suite.
+    /// Time before the first spec, in `BeforeSuite`.
     pub start: i64,
-    /// While specs ran in parallel.
+    /// Duration of the parallel phase.
     pub parallel: i64,
-    /// The part of the processes' time that they were busy meanwhile, from 0 to 1.
+    /// Process utilization in the parallel phase, from 0 to 1.
     pub busy: f64,
-    /// At the end of that, the time for which at least half of the processes had nothing left to run.
+    /// The tail of the parallel phase, in which at least half of the processes had nothing left to run.
     pub waited: i64,
-    /// While serial specs ran, one at a time.
+    /// Duration of the serial phase.
     pub serial: i64,
-    /// How many these were.
+    /// The number of serial specs.
     pub serial_specs: usize,
-    /// After the last spec: the after-suite.
+    /// Time after the last spec, in `AfterSuite`.
     pub end: i64,
-    /// What the end waited for, from the last spec to the first. Without any of these, it would have been earlier.
+    /// The critical path, from the last spec to the first. Each of these specs delayed the end of the session.
     pub critical: Vec<&'a SpecExecution>,
 }
 
-/// The sessions of a target, by cluster and beginning.
+/// The sessions of a target, sorted by cluster and start time.
 #[must_use]
 pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [SpecExecution]) -> Vec<Session<'a>> {
     let mut sessions = Vec::new();
@@ -71,7 +71,7 @@ pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [SpecExecution]) -> Vec<Ses
             &attempts,
         ));
     }
-    // The file has the reports of each session one after the other. What follows them was never reported.
+    // The file lists reports session by session. Entries after the last session are specs that were never reported.
     let mut from = 0;
     for session_json in target.sessions.iter().filter(|_| report_count > 0) {
         let to = from + session_json.reports.unwrap_or_default();
@@ -92,10 +92,10 @@ pub fn sessions<'a>(target: &'a TargetJson, ran: &'a [SpecExecution]) -> Vec<Ses
     sessions
 }
 
-/// The indices of the sessions that the ends of their targets waited for. Each comes with the name of its target.
+/// The indices of the sessions on the targets' critical paths. `sessions` pairs each session with its target's name.
 ///
-/// These are the last session of each target, the one that ended last before that began, and so on: a session opens when
-/// its cluster becomes free, or when another one has given work back.
+/// A path runs backward from a target's last session, each time to the latest session that ended before the current one
+/// started: a session opens when its cluster becomes free, or when another session returns work.
 #[must_use]
 pub fn critical_sessions(sessions: &[(&str, &Session<'_>)]) -> BTreeSet<usize> {
     let latest_matching = |predicate: &dyn Fn(usize) -> bool| {
@@ -128,7 +128,7 @@ fn build_session<'a>(
     ran.sort_by_key(|ran| (ran.process, ran.from, ran.to));
     let mut lanes: Vec<Lane<'a>> = Vec::new();
     for execution in ran.iter().copied() {
-        // If it is not known which cluster ran what, several ran something under the same number.
+        // If it is unknown which cluster ran what, specs with the same process number can overlap.
         let is_free = |lane: &&mut Lane<'_>| {
             lane.process == execution.process
                 && lane.ran.last().is_none_or(|last| last.to <= execution.from)

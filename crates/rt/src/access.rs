@@ -1,4 +1,4 @@
-//! Who may call what: every request is checked against a table before it reaches a service.
+//! Role-based authorization for gRPC: every request is checked against a table before it reaches a service.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,7 +20,8 @@ use crate::tls::ConnectInfo;
 pub enum Peer {
     /// A call from the holder of a certificate that the TLS handshake has accepted.
     Certified(Identity),
-    /// A call from a program that this one has started, over a connection that this one has opened.
+    /// A call from a client that this process launched, over a connection that this process opened to it (see
+    /// [`crate::reverse`]).
     Reached(Identity),
     /// A call from this process.
     Embedded,
@@ -55,7 +56,7 @@ impl Peer {
     }
 }
 
-/// A layer that refuses every call that its table does not allow. What is not in the table is refused.
+/// A layer that refuses every call that its table does not explicitly allow.
 #[derive(Clone, Debug, Default)]
 pub struct RequireRole {
     table: Arc<BTreeMap<String, Vec<Role>>>,

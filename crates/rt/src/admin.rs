@@ -1,9 +1,8 @@
-//! The pages for operators and probes, over plain HTTP/1: `/live`, `/ready`, and `/metrics`.
+//! The admin endpoints for operators and Kubernetes probes, over plain HTTP/1: `/live`, `/ready`, and `/metrics`.
 //!
-//! A thread of its own serves them, with a runtime of its own, so that they answer even when the service is
-//! under load or stuck: a probe that times out would only make things worse. The pages are read-only and
-//! contain no secrets, only names of parts, numbers, and the version. They may be served beyond loopback,
-//! because Kubernetes probes need that.
+//! A dedicated thread and runtime serve them, so that they answer even when the service is overloaded or stuck: a probe
+//! that times out would only make things worse. The endpoints are read-only and expose no secrets, only component
+//! names, numbers, and the version. They may be served beyond loopback, because Kubernetes probes need that.
 //!
 //! The server is hyper's and not that of axum, which limits neither the number of connections nor how long they
 //! may stay idle.
@@ -22,7 +21,7 @@ pub use readiness::{Latch, Readiness, UnreadyComponent};
 pub use crate::compat::admin_names::*;
 use crate::metrics::Metrics;
 
-/// The pages cannot be served.
+/// The admin endpoints cannot be served.
 #[derive(Debug, thiserror::Error)]
 pub enum AdminError {
     /// The address cannot be used.
@@ -30,7 +29,7 @@ pub enum AdminError {
     Bind {
         /// The address.
         address: SocketAddr,
-        /// What the system says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
@@ -48,8 +47,8 @@ pub struct Admin {
 }
 
 impl Admin {
-    /// Serves the pages on `address`; with port 0 the system picks one. `readiness` appears among
-    /// the metrics as `multibeam_ready`.
+    /// Serves the endpoints on `address`; with port 0 the system picks one. `readiness` appears among the metrics as
+    /// `multibeam_ready`.
     ///
     /// # Errors
     /// The address is in use, or does not belong to this machine.
@@ -81,7 +80,7 @@ impl Admin {
         Ok(Self { address: bound, shutdown_tx, thread })
     }
 
-    /// The address of the pages.
+    /// The address that the server listens on.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address

@@ -1,4 +1,4 @@
-//! Background work: it gets the processor time that others leave. For Linux.
+//! Runs work on a low-priority thread, so that it mostly uses spare CPU time. Linux only.
 
 use std::io;
 use std::time::Duration;
@@ -14,24 +14,21 @@ const MAX_NICENESS: i32 = 19;
 /// The niceness with which a thread gets about a tenth of the time of a normal one.
 const TENTH_SHARE_NICENESS: i32 = 10;
 
-/// How far work gives way to all other threads of this machine. While processors are idle, that makes no
-/// difference.
+/// How much the work yields to other threads on this machine. It makes no difference while CPUs are idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
-    /// On a busy machine, it gets about a tenth of the time of a normal thread. For work that takes tenths of
-    /// a second and must be done within seconds, however busy the machine is.
+    /// Gets about a tenth of a normal thread's CPU time on a busy machine. For work that takes tenths of a second and
+    /// must be done within seconds.
     Tenth,
-    /// On a busy machine, it gets the smallest share. For short work.
+    /// Gets the smallest possible share of CPU time on a busy machine. For short work.
     SmallShare,
-    /// The thread gets only the time that nobody else wants, and any thread that wakes up interrupts it at once
-    /// (`SCHED_IDLE` in `sched(7)`). With a share, it would keep a processor for milliseconds, again and again. For
-    /// work that takes seconds.
+    /// The thread gets only idle CPU time, and any thread that wakes up preempts it at once (`SCHED_IDLE` in
+    /// `sched(7)`). A niced thread would still hold a CPU for milliseconds at a time. For work that takes seconds.
     Leftovers,
 }
 
-/// Runs `work` on a thread of its own that gives way to others, so that callers that wait for an answer are
-/// served first. Returns the result and the processor time that it took: compared with the time that has
-/// passed, this shows how busy the machine was.
+/// Runs `work` on a new low-priority thread, so that latency-sensitive work goes first. Returns the result and the CPU
+/// time used. Comparing the CPU time with the elapsed time shows how busy the machine was.
 ///
 /// If the caller stops waiting, the work still runs to its end, and the result is dropped.
 ///

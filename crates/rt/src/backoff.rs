@@ -1,4 +1,4 @@
-//! Waits between retries, and the one place that decides which errors are worth a retry.
+//! Exponential backoff, and the single definition of which errors are worth a retry.
 
 use std::error::Error;
 use std::future::Future;
@@ -9,7 +9,7 @@ use tonic::{Code, Status};
 
 pub use crate::compat::backoff_names::*;
 
-/// Waits that grow exponentially from `min` to `max`, each lengthened by a random part of itself.
+/// Delays that grow exponentially from `min` to `max`, plus random jitter.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Backoff {
     min: Duration,
@@ -20,7 +20,7 @@ pub struct Backoff {
 /// A backoff that would not work.
 #[derive(Clone, Copy, Debug, PartialEq, thiserror::Error)]
 pub enum InvalidBackoff {
-    /// Retries without a wait would keep a processor busy.
+    /// Retries without a wait would keep a CPU busy.
     #[error("the shortest wait is zero, expected more")]
     ZeroMin,
     /// The bounds are the wrong way round.
@@ -73,7 +73,7 @@ impl Backoff {
 /// A random number in `0.0..1.0`: good enough to spread clients out, and for nothing else.
 #[must_use]
 pub fn random() -> f64 {
-    // The standard library seeds each of these differently.
+    // The standard library seeds each `RandomState` differently.
     let bits = RandomState::new().hash_one(0_u8) >> 11;
     bits as f64 / (1_u64 << 53) as f64
 }
@@ -83,7 +83,7 @@ pub fn random() -> f64 {
 pub enum Recovery {
     /// A retry may succeed.
     Retry,
-    /// A retry will fail again, unless somebody changes something.
+    /// A retry will fail again without outside intervention.
     GiveUp,
 }
 
@@ -95,7 +95,7 @@ pub trait Recover {
 
 impl Recover for Status {
     fn recovery(&self) -> Recovery {
-        // A refused certificate looks like a broken connection, and stays refused.
+        // A rejected certificate is reported like a broken connection, but a retry cannot help.
         if causes(self).any(|cause| cause.is::<rustls::Error>()) {
             return Recovery::GiveUp;
         }
@@ -104,8 +104,8 @@ impl Recover for Status {
             | Code::DeadlineExceeded
             | Code::ResourceExhausted
             | Code::Aborted => Recovery::Retry,
-            // When the peer sends these, they are permanent. But the transport also uses them for a broken
-            // connection, and only then is there a cause.
+            // These codes are permanent if the peer sent them. The transport also uses them for a broken connection,
+            // and only then does the status have a source error.
             Code::Unknown | Code::Internal | Code::Cancelled if self.source().is_some() => {
                 Recovery::Retry
             }
@@ -136,7 +136,7 @@ pub fn is_hostname_mismatch(status: &Status) -> bool {
     })
 }
 
-/// Whether a server did not answer in time. It may hang, and another one may take its place.
+/// Whether a call timed out. The server may be hung, and another server may take over.
 #[must_use]
 pub fn is_timeout_status(status: &Status) -> bool {
     status.code() == Code::DeadlineExceeded

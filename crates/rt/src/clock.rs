@@ -1,4 +1,4 @@
-//! The clocks of this machine, as plain numbers for the cores.
+//! The system clocks as plain numbers, to pass to core logic that reads no clock itself.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -29,7 +29,7 @@ pub fn wall_ns() -> i64 {
     }
 }
 
-/// Measures the time in which this program runs. A pause of the program, such as after Ctrl-Z, is left out.
+/// Measures elapsed time, excluding periods in which this process was suspended, as after Ctrl-Z.
 ///
 /// The owner has to read it at least once a second: a longer gap between two readings is taken for a pause.
 #[doc(hidden)]
@@ -84,7 +84,7 @@ mod tests {
     fn wall_time_is_that_of_the_system() {
         let before = SystemTime::now();
         let wall = UNIX_EPOCH + std::time::Duration::from_nanos(wall_ns() as u64);
-        // A clock that is set back in between would need less than this.
+        // Either order is accepted, because the clock may be set back between the two readings.
         assert!(wall.duration_since(before).is_ok() || before.duration_since(wall).is_ok());
         assert!(wall_ns() > 1_700_000_000_000_000_000);
     }

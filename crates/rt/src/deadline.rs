@@ -1,6 +1,6 @@
-//! No call keeps a server busy forever: each one has to be answered within its deadline.
+//! Per-method deadlines for a gRPC server, so that no call keeps it busy forever.
 //!
-//! This is our own, because the timeouts of tonic, tower, and tower-http are the same for all methods, and none
+//! This is a custom layer, because the timeouts of tonic, tower, and tower-http are the same for all methods, and none
 //! answers with `DEADLINE_EXCEEDED`.
 
 use std::collections::BTreeMap;
@@ -39,15 +39,15 @@ impl Deadlines {
         self
     }
 
-    /// Removes the deadline of one method: both sides talk for as long as the connection lives, and
-    /// [`limits::KEEP_ALIVE_INTERVAL`] shows when it breaks.
+    /// Removes the deadline of one method, for a stream that lasts as long as its connection. Pings
+    /// ([`limits::KEEP_ALIVE_INTERVAL`]) detect a broken connection.
     #[must_use]
     pub fn without(mut self, path: &'static str) -> Self {
         Arc::make_mut(&mut self.table).insert(path, None);
         self
     }
 
-    /// Whether a method has a deadline of its own, or none.
+    /// Whether a method overrides or disables the default deadline.
     #[must_use]
     pub fn has_own(&self, path: &str) -> bool {
         self.table.contains_key(path)

@@ -1,4 +1,4 @@
-//! How a service shuts down: it is no longer ready, accepts nothing new, finishes its work, and is stopped by
+//! Graceful service shutdown: the service becomes unready, accepts nothing new, finishes its work, and is stopped by
 //! force if that takes too long.
 
 use std::fmt;
@@ -11,8 +11,8 @@ use crate::clock;
 pub use crate::compat::drain_names::*;
 use crate::tasks::{TaskGroup, TaskPanicked};
 
-/// SIGTERM and SIGINT. Once this exists, they no longer kill the process. So create it when the service is
-/// ready: a service that hangs while it starts must die from the first signal.
+/// Handlers for SIGTERM and SIGINT. Once they are installed, these signals no longer kill the process. So install them
+/// only when the service is ready: a service that hangs during startup must die from the first signal.
 #[derive(Debug)]
 pub struct Signals {
     terminate: Signal,
@@ -41,7 +41,7 @@ impl Signals {
     /// Starts to handle the signals.
     ///
     /// # Errors
-    /// If the system refuses.
+    /// If the signal handlers cannot be installed.
     ///
     /// # Panics
     /// Outside of a tokio runtime.
@@ -52,7 +52,7 @@ impl Signals {
         })
     }
 
-    /// Returns at the next signal.
+    /// Waits for the next signal.
     #[doc(hidden)]
     pub async fn recv(&mut self) -> ShutdownSignal {
         tokio::select! {
@@ -62,17 +62,17 @@ impl Signals {
     }
 }
 
-/// Tells a new signal from a copy of the last one. Wrappers such as `timeout` and `sudo` pass on a signal that the
-/// terminal has already sent.
+/// Filters out duplicate signals. Wrappers such as `timeout` and `sudo` forward a signal that the terminal has already
+/// sent.
 #[doc(hidden)]
 #[derive(Debug, Default)]
 pub struct SignalDebouncer(Option<tokio::time::Instant>);
 
 impl SignalDebouncer {
-    /// Signals within this time count as one. Nobody reads a message and reacts any faster.
+    /// Signals within this time count as one. A user cannot read a message and react any faster.
     const WINDOW: Duration = Duration::from_millis(500);
 
-    /// Whether a signal that has come just now counts.
+    /// Records a signal, and returns false if it is a duplicate.
     pub fn is_new_signal(&mut self) -> bool {
         let is_new = self.0.is_none_or(|last| last.elapsed() >= Self::WINDOW);
         if is_new {
@@ -89,13 +89,13 @@ pub enum DrainOutcome {
     InTime,
     /// The grace period was over. These tasks were aborted.
     Forced(Vec<String>),
-    /// A second signal came.
+    /// A second signal forced the shutdown.
     Hurried,
 }
 
-/// Shuts down a service after a signal: `latch` becomes unready, and the tasks are asked to drain (servers
-/// close their port and answer open calls). What is left after `grace`, or at the second signal, is aborted.
-/// One line in the log says how it went.
+/// Shuts down a service. `asked` is the signal that requested it. `latch` becomes unready, and the tasks drain (servers
+/// close their port and answer open calls). Tasks still running after `grace`, or at a second signal, are aborted. The
+/// outcome is logged.
 ///
 /// # Errors
 /// If a task has panicked, during the shutdown or before. All tasks have ended then, too.

@@ -1,4 +1,4 @@
-//! Several servers that can replace each other: one is used until it fails, then the next one.
+//! Client-side failover between interchangeable gRPC servers: one is used until it fails, then the next.
 //!
 //! Nothing is retried here. A failed call returns its error to the caller, who knows whether it is safe to
 //! repeat ([`crate::backoff::retry`]), and the next call goes to the next server.
@@ -29,19 +29,19 @@ pub type Dial = Arc<dyn Fn() -> Channel + Send + Sync>;
 pub struct Endpoints {
     servers: Arc<[Server]>,
     current: Arc<AtomicUsize>,
-    /// Chosen when the service was ready, for the next call.
+    /// The channel that `poll_ready` chose for the next call.
     ready: Option<(ChannelId, Channel)>,
 }
 
 /// One address.
 struct Server {
     url: String,
-    /// The server's channel, and how many channels it has had before.
+    /// The server's channel, and its generation, which each redial increments.
     channel: Mutex<(u64, Channel)>,
     dial: Option<Dial>,
 }
 
-/// A server, and which of its channels.
+/// Identifies one generation of one server's channel.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct ChannelId {
     server_index: usize,
@@ -55,8 +55,8 @@ impl Server {
         self.channel.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Makes the next call use a new connection, unless somebody else has already done so. Calls in progress
-    /// keep theirs.
+    /// Makes the next call use a new connection, unless another caller has already redialled. Calls in progress keep
+    /// their connection.
     fn redial(&self, failed_generation: u64) {
         let Some(dial) = &self.dial else { return };
         let mut channel = self.channel.lock().unwrap_or_else(PoisonError::into_inner);
@@ -72,7 +72,7 @@ impl Endpoints {
     /// The servers by their URLs, in the order in which they are tried.
     ///
     /// # Panics
-    /// Without any.
+    /// If `servers` is empty.
     #[must_use]
     pub fn new(servers: impl IntoIterator<Item = (String, Channel)>) -> Self {
         Self::from_servers(servers.into_iter().map(|(url, channel)| (url, channel, None)))
@@ -81,7 +81,7 @@ impl Endpoints {
     /// Creates endpoints from addresses that may stand for several servers each.
     ///
     /// # Panics
-    /// Without any.
+    /// If `servers` is empty.
     #[must_use]
     pub fn dialling(servers: impl IntoIterator<Item = (String, Dial)>) -> Self {
         Self::from_servers(servers.into_iter().map(|(url, dial)| (url, dial(), Some(dial))))
@@ -100,8 +100,7 @@ impl Endpoints {
         self.servers.get(self.current.load(Ordering::Relaxed)).map_or("", |server| &server.url)
     }
 
-    /// Switches to the next server, because the current one is of no use to the caller. For streams, which
-    /// end without an error.
+    /// Switches to the next server. Callers need this for streams, whose end does not trigger a failover.
     pub fn next(&self) {
         self.fail_over(self.current_channel().0);
     }
@@ -113,7 +112,7 @@ impl Endpoints {
         (ChannelId { server_index, generation }, channel)
     }
 
-    /// Switches to the next server, unless somebody else has already done so.
+    /// Switches to the next server, unless another caller has already done so.
     fn fail_over(&self, channel_id: ChannelId) {
         let failed = channel_id.server_index;
         self.servers[failed].redial(channel_id.generation);
@@ -129,7 +128,7 @@ impl Endpoints {
         }
     }
 
-    /// Reads in the headers of a response which server to use next.
+    /// Switches servers if a response names a leader, or has the status `UNAVAILABLE`.
     fn follow_response(&self, channel_id: ChannelId, headers: &HeaderMap) {
         let leader = headers.get(LEADER_HEADER).and_then(|url| url.to_str().ok());
         let server_index =

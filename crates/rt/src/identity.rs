@@ -1,4 +1,4 @@
-//! Who a peer is, according to its certificate.
+//! The role and name of a peer, as encoded in its certificate.
 //!
 //! A certificate names its holder in one subject alternative name of the form
 //! `multibeam://role/<role>/<kind>/<name>`, where the kind is `cluster` for a worker (the name is
@@ -14,7 +14,7 @@ use rustls::pki_types::CertificateDer;
 pub enum Role {
     /// Decides what runs where.
     Coordinator,
-    /// Keeps the ledger.
+    /// Stores the decisions and results of runs.
     Aggregator,
     /// Runs suites next to one cluster.
     Worker,
@@ -114,10 +114,10 @@ impl Identity {
         format!("{SCHEME}role/{role}/{kind}/{}", percent_encode_name(&self.name))
     }
 
-    /// Reads what [`Identity::to_uri`] wrote.
+    /// Parses the output of [`Identity::to_uri`].
     ///
     /// # Errors
-    /// It has another form.
+    /// If the URI has another form.
     pub fn from_uri(uri: &str) -> Result<Self, IdentityError> {
         let parse = || {
             let mut parts = uri.strip_prefix(SCHEME)?.strip_prefix("role/")?.split('/');

@@ -1,14 +1,14 @@
-//! The tower boilerplate of layers that wrap the answer to each call of a gRPC server.
+//! Tower boilerplate for layers that wrap the response future of each gRPC call.
 
 use std::pin::Pin;
 
 /// The response to a call, or the error of the service inside the layer.
 pub(crate) type CallResult<E> = Result<http::Response<tonic::body::Body>, E>;
 
-/// An [`CallResult`] that is still to come.
+/// A boxed future of a [`CallResult`].
 pub(crate) type CallFuture<E> = Pin<Box<dyn Future<Output = CallResult<E>> + Send>>;
 
-/// Makes `$layer` a tower layer, and defines its `$service`, which passes each call to `$layer::wrap(path, answer)`.
+/// Makes `$layer` a tower layer, and defines its `$service`, which passes each call to `$layer::wrap(path, future)`.
 /// This is a macro because each service is a public type of its own.
 macro_rules! wrapping_layer {
     ($layer:ident, $service:ident) => {

@@ -1,7 +1,7 @@
-//! The toolbox for services: what each of them needs around its core, and no core may contain.
+//! Runtime support for Multibeam's services: the I/O that their deterministic core logic must not contain.
 //!
-//! This crate has clocks, tasks, transports, certificates, retries, telemetry, and the pages for operators.
-//! It knows nothing about runs, targets, or specs, and makes no decision that belongs to a core.
+//! This crate has clocks, tasks, transports, certificates, retries, telemetry, and the admin endpoints. It knows
+//! nothing about runs, targets, or specs.
 
 pub mod access;
 pub mod admin;

@@ -50,7 +50,7 @@ pub fn duplex() -> (Connector, Incoming) {
 /// A server with the settings that fit this transport.
 #[must_use]
 pub fn server() -> Server {
-    // Pings detect lost hosts. Within a process they would only detect a busy one.
+    // Disable keep-alive pings: there is no host to lose, so they would time out only when this process is busy.
     transport::server_builder().http2_keepalive_interval(None)
 }
 

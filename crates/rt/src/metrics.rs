@@ -14,7 +14,7 @@ use prometheus_client::encoding::text;
 use prometheus_client::metrics::info::Info;
 pub use prometheus_client::registry::Registry;
 
-/// The prefix of all metrics that only this program has.
+/// The prefix of all Multibeam-specific metrics.
 const PREFIX: &str = "multibeam";
 
 /// The value of `Content-Type` for the text.
@@ -27,8 +27,8 @@ pub struct Metrics {
 }
 
 impl Metrics {
-    /// The metrics that every process has: `process_*`, `multibeam_build_info` with `version`
-    /// (that of the program) and `service`, and `multibeam_task_panics_total`.
+    /// The metrics that every process has: `process_*`, `multibeam_build_info` with the binary's `version` and the
+    /// `service`, and `multibeam_task_panics_total`.
     #[must_use]
     pub fn new(service: &'static str, version: &'static str) -> Self {
         let mut registry = Registry::default();

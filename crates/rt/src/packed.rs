@@ -1,4 +1,4 @@
-//! Unpacks compressed data from other programs, up to a size limit.
+//! Decompresses zstd data from other processes, up to a size limit.
 
 use std::cell::Cell;
 use std::io;
@@ -7,11 +7,11 @@ use multibeam_files::read_at_most;
 use zstd::stream::read::Decoder;
 use zstd::zstd_safe::DCtx;
 
-/// The most memory that a thread keeps for its next call, in bytes.
+/// The largest decompression context that a thread keeps for its next call, in bytes.
 const MAX_CACHED_CONTEXT_BYTES: usize = 512 << 10;
 
 thread_local! {
-    /// Making a context takes longer than unpacking a report.
+    /// Reused, because creating a context takes longer than decompressing a report.
     static CONTEXT: Cell<Option<DCtx<'static>>> = const { Cell::new(None) };
 }
 
@@ -23,8 +23,7 @@ pub struct TooLarge {
     pub most: usize,
 }
 
-/// Unpacks zstd data piece by piece: whatever the data says about its size, not much more than `max_bytes` bytes
-/// are ever in memory.
+/// Decompresses zstd data as a stream: whatever size the data claims, not much more than `max_bytes` is ever in memory.
 ///
 /// # Errors
 /// [`TooLarge`] within an error of kind [`io::ErrorKind::InvalidData`], or another error if the data is
@@ -33,7 +32,7 @@ pub fn unpack(packed: &[u8], max_bytes: usize) -> io::Result<Vec<u8>> {
     let mut context = CONTEXT.take().unwrap_or_default();
     let bytes = read_at_most(Decoder::with_context(packed, &mut context), max_bytes as u64)?
         .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, TooLarge { most: max_bytes }))?;
-    // After an error the context would be in the middle of a frame.
+    // Cache the context only on success: after an error it would be in the middle of a frame.
     CONTEXT.set(Some(context).filter(|context| context.sizeof() <= MAX_CACHED_CONTEXT_BYTES));
     Ok(bytes)
 }

@@ -14,26 +14,25 @@ use rcgen::{
 use crate::identity::{Identity, percent_encode_name};
 use crate::tls::{Credentials, PemFiles, TlsError};
 
-/// The file of the authority's certificate in its directory.
+/// The file name of the CA certificate.
 pub const AUTHORITY_CERTIFICATE: &str = "ca.pem";
-/// The file of the authority's key in its directory.
+/// The file name of the CA key.
 pub const AUTHORITY_KEY: &str = "ca.key";
 
-/// How long the commands make an authority valid. Ten years: making a new one means touching every
-/// host.
+/// The validity of a CA that the CLI creates. Ten years, because replacing it means touching every host.
 #[doc(hidden)]
 pub const CA_VALIDITY: Duration = Duration::from_secs(10 * 365 * 24 * 3600);
-/// How long the commands make a certificate valid. One year is common for such certificates.
+/// The validity of a certificate that the CLI issues. One year is common for such certificates.
 #[doc(hidden)]
 pub const CERTIFICATE_VALIDITY: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// The name of every authority that is made here. Only their keys distinguish them.
+/// The common name of every generated CA. Only their keys distinguish them.
 const CA_NAME: &str = "multibeam authority";
 
 /// How long before their creation certificates become valid, for machines whose clocks are behind.
 const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(3600);
 
-/// A certificate cannot be made.
+/// A certificate cannot be generated.
 #[derive(Debug, thiserror::Error)]
 pub enum PkiError {
     /// A file already exists.
@@ -45,15 +44,15 @@ pub enum PkiError {
     /// A file cannot be read or written.
     #[error("cannot {action} {path}")]
     Io {
-        /// What was tried.
+        /// The action that failed.
         action: &'static str,
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
-    /// The library cannot make it, for example because of an invalid DNS name or a damaged key.
+    /// Generation failed, for example because of an invalid DNS name or a damaged key.
     #[error("cannot generate the certificate (hint: are all host names plain DNS names?)")]
     Generate(#[from] rcgen::Error),
     /// The new certificate does not work, so nothing was written.
@@ -61,10 +60,10 @@ pub enum PkiError {
     Unusable(#[source] TlsError),
 }
 
-/// Makes an authority in `dir` (made if missing), valid for `validity` from now.
+/// Creates a CA in `dir` (created if missing), valid for `validity` from now.
 ///
 /// # Errors
-/// If there is one already, or the file system refuses.
+/// If there is a CA already, or a file cannot be written.
 pub fn make_ca(dir: &Path, validity: Duration) -> Result<(), PkiError> {
     let (certificate_path, key_path) = (dir.join(AUTHORITY_CERTIFICATE), dir.join(AUTHORITY_KEY));
     refuse_existing(&[&certificate_path, &key_path])?;
@@ -75,12 +74,12 @@ pub fn make_ca(dir: &Path, validity: Duration) -> Result<(), PkiError> {
     write_new(&certificate_path, certificate.pem().as_bytes(), 0o644)
 }
 
-/// Issues a certificate for `identity` from the authority in `dir`, valid for `validity` from now, and writes it
-/// there as `<role>-<name>.pem` and `.key`. `hosts` are the DNS names and IP addresses at which a server is
-/// reached; empty for pure clients.
+/// Issues a certificate for `identity` from the CA in `dir`, valid for `validity` from now, and writes it there as
+/// `<role>-<name>.pem` and `.key`. `hosts` are the DNS names and IP addresses at which a server is reached; empty for
+/// pure clients.
 ///
 /// # Errors
-/// If there is no authority, the files already exist, or a host is not a valid DNS name.
+/// If there is no CA, the files already exist, or a host is not a valid DNS name.
 pub fn issue(
     dir: &Path,
     identity: &Identity,
@@ -92,7 +91,7 @@ pub fn issue(
     let ca_key = dir.join(AUTHORITY_KEY);
     let ca_key = fs::read_to_string(&ca_key).map_err(io_error("read", &ca_key))?;
     let ca_key = KeyPair::from_pem(&ca_key)?;
-    // Only the name and the key of the authority matter for the certificates that it issues.
+    // Only the CA's name and key matter for the certificates that it issues.
     let issuer = Issuer::new(ca_params(validity), ca_key);
 
     let key = KeyPair::generate()?;
@@ -108,7 +107,7 @@ pub fn issue(
     Ok(files)
 }
 
-/// The files that [`issue`] gives a holder.
+/// The paths of the files that [`issue`] uses for an identity.
 #[doc(hidden)]
 #[must_use]
 pub fn pem_files_for(dir: &Path, identity: &Identity) -> PemFiles {

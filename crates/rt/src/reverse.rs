@@ -1,11 +1,10 @@
-//! gRPC over connections that the server opens.
+//! gRPC over reverse connections, which the server opens to the client.
 //!
-//! A worker in a pod cannot reach the program that has work for it: that may be a laptop behind a firewall. But
-//! the program reaches the pod, through the API server. So the worker listens, and is the client of every
-//! connection that it accepts ([`ReverseListener`]). The program opens connections, and serves them ([`Opener`]).
+//! A worker in a pod cannot reach its gRPC server, which may run on a laptop behind a firewall. But that server can
+//! reach the pod, through the API server. So the worker listens, and is the gRPC client on every connection that it
+//! accepts ([`ReverseListener`]). The server opens the connections, and serves them ([`Opener`]).
 //!
-//! The program always keeps one connection open that is not in use. So a client that needs a new one gets it
-//! at once.
+//! The server always keeps one spare connection open, so a client that needs a new one gets it at once.
 
 use std::fmt::Display;
 use std::future::Future;
@@ -31,7 +30,7 @@ use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::transport;
 
-/// How long an unused connection is kept before it is replaced: a proxy on its way may have forgotten it.
+/// How long a spare connection is kept before it is replaced, because a proxy may have dropped it.
 const SPARE_LIFETIME: Duration = Duration::from_secs(15);
 
 /// How many new connections may wait for the server.
@@ -42,7 +41,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 // --- the client's side ---------------------------------------------------------------------------------------
 
-/// Connections that others have opened to this program, for its clients; cheap to clone.
+/// Accepts connections from a server, and provides them to gRPC clients; cheap to clone.
 #[derive(Clone, Debug)]
 pub struct ReverseListener {
     shared: Arc<ListenerState>,
@@ -51,15 +50,15 @@ pub struct ReverseListener {
 
 #[derive(Debug, Default)]
 struct ListenerState {
-    /// The last connection that came, until a client uses it.
+    /// The latest accepted connection, until a client uses it.
     newest: Mutex<Option<TcpStream>>,
-    /// How many have come.
+    /// How many connections have been accepted.
     count: watch::Sender<u64>,
 }
 
 impl ReverseListener {
-    /// Accepts connections to this port on the loopback addresses, `127.0.0.1` and `::1`, of which some
-    /// machines have only one. For port 0 the system picks one. Whoever can connect there is trusted.
+    /// Listens on `port` at `127.0.0.1` and `::1`, or whichever of them the machine has. With port 0, the system picks
+    /// one. Any local process that connects is trusted.
     ///
     /// # Errors
     /// If the port cannot be used.
@@ -75,7 +74,7 @@ impl ReverseListener {
         let ipv6 = TcpListener::bind((Ipv6Addr::LOCALHOST, chosen)).await;
         let is_taken = |error: &io::Error| error.kind() == io::ErrorKind::AddrInUse;
         let listeners = match (ipv4, ipv6) {
-            // Another program would get some of the connections.
+            // Fail if another process has the port on either address, because it would get some of the connections.
             (Err(error), _) if is_taken(&error) => return Err(error),
             (Ok(_), Err(error)) if port != 0 && is_taken(&error) => return Err(error),
             (Err(error), Err(_)) => return Err(error),
@@ -100,7 +99,7 @@ impl ReverseListener {
                 Ok((stream, _)) => {
                     // Small messages such as heartbeats must not wait for more data.
                     let _ = stream.set_nodelay(true);
-                    // An older one that nobody uses is closed: the other side is replacing it.
+                    // This closes any older spare connection, which the server is replacing.
                     *self.newest() = Some(stream);
                     self.shared.count.send_modify(|count| *count += 1);
                 }
@@ -112,7 +111,7 @@ impl ReverseListener {
         }
     }
 
-    /// A client of the program at the other end. It uses a new connection whenever its last one has failed.
+    /// Endpoints for calling the server at the other end. They use a new connection whenever the last one has failed.
     #[must_use]
     pub fn endpoints(&self) -> Endpoints {
         let this = self.clone();
@@ -130,8 +129,7 @@ impl ReverseListener {
             .connect_with_connector_lazy(connect)
     }
 
-    /// Waits until nothing has connected for this long. The other side opens a connection at least every 15 s, so
-    /// it is gone then.
+    /// Waits until no connection has arrived for `idle_timeout`. A live server opens one at least every 15 s.
     pub async fn abandoned(&self, idle_timeout: Duration) {
         let mut count = self.shared.count.subscribe();
         while let Ok(Ok(())) = tokio::time::timeout(idle_timeout, count.changed()).await {}
@@ -139,7 +137,7 @@ impl ReverseListener {
 
     /// Waits for the next connection.
     pub async fn arrival(&self) {
-        // The sender is in `self`.
+        // This cannot fail, because `self` holds the sender.
         let _ = self.shared.count.subscribe().changed().await;
     }
 
@@ -151,7 +149,7 @@ impl ReverseListener {
             if let Some(stream) = self.newest().take() {
                 return stream;
             }
-            // The sender is in `self`.
+            // This cannot fail, because `self` holds the sender.
             let _ = count.changed().await;
         }
     }
@@ -172,7 +170,7 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Io for T {}
 pub trait Open: Send {
     /// A connection.
     type Io: Io;
-    /// Why there is none.
+    /// The error if a connection cannot be opened.
     type Error: Display + Send;
 
     /// Opens a connection.
@@ -191,32 +189,32 @@ pub struct Incoming {
     opened: mpsc::Receiver<ReverseConnection>,
 }
 
-/// A connection that this program has opened.
+/// A connection that the server has opened to a client.
 pub struct ReverseConnection {
     io: Box<dyn Io>,
     client: Identity,
     spare: Option<SpareState>,
 }
 
-/// The other end of [`SpareHandle`].
+/// The connection's side of a [`SpareHandle`].
 struct SpareState {
     used: oneshot::Sender<()>,
-    /// Ready when nobody waits for the use of the connection any more.
+    /// Completes when the [`SpareHandle`] is dropped.
     dropped: oneshot::Receiver<()>,
 }
 
-/// A connection that is not in use yet. Dropping this closes it, unless it is in use by then.
+/// A handle to a connection that is not in use yet. Dropping the handle closes the connection if it is still unused.
 #[derive(Debug)]
 struct SpareHandle {
     used: oneshot::Receiver<()>,
     _open: oneshot::Sender<()>,
 }
 
-/// The client of a connection that this program has opened. Services find it in the request's extensions.
+/// The identity of the client on a reverse connection. Services find it in the request's extensions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReverseConnectInfo(pub Identity);
 
-/// A transport for connections that this program opens.
+/// Creates the server's side of the transport.
 #[must_use]
 pub fn connections() -> (Opener, Incoming) {
     let (sender, receiver) = mpsc::channel(BACKLOG);
@@ -230,8 +228,8 @@ pub fn server() -> Server {
 }
 
 impl Opener {
-    /// Keeps one unused connection to a client open, next to those in use. When one cannot be opened, there is
-    /// another try after a growing pause. Ends when the server does.
+    /// Keeps one spare connection to a client open, in addition to those in use. Failures are retried with backoff.
+    /// Returns when the server stops.
     pub async fn keep_open(self, client: Identity, mut dialer: impl Open) {
         let mut spare: Option<SpareHandle> = None;
         let mut failures = 0;
@@ -239,7 +237,7 @@ impl Opener {
             match dialer.open().await {
                 Ok(stream) => {
                     let Some(next) = self.serve(stream, &client).await else { return };
-                    // The client closes the last one when it gets a newer one.
+                    // The client closes the previous spare connection when it gets a newer one.
                     let used = &mut spare.insert(next).used;
                     match tokio::time::timeout(SPARE_LIFETIME, used).await {
                         Ok(Ok(())) | Err(_) => failures = 0,
@@ -260,7 +258,7 @@ impl Opener {
         }
     }
 
-    /// Gives a connection to the server. `None` if there is none any more.
+    /// Passes a connection to the server. `None` if the server has stopped.
     async fn serve(&self, stream: impl Io, client: &Identity) -> Option<SpareHandle> {
         let ((used_tx, used), (open, dropped)) = (oneshot::channel(), oneshot::channel());
         let spare = Some(SpareState { used: used_tx, dropped });
@@ -296,11 +294,11 @@ impl AsyncRead for ReverseConnection {
         let read = Pin::new(&mut self.io).poll_read(cx, buf);
         let Some(spare) = &mut self.spare else { return read };
         if read.is_pending() {
-            // The end of the stream.
+            // Report EOF once the handle of an unused connection is dropped.
             return Pin::new(&mut spare.dropped).poll(cx).map(|_| Ok(()));
         }
         ready!(read)?;
-        // The client speaks first.
+        // The client sends first, so any data means that the connection is in use.
         if buf.filled().len() > before
             && let Some(spare) = self.spare.take()
         {

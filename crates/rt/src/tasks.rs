@@ -1,5 +1,4 @@
-//! Tasks with an owner: they are named and instrumented, finish their work at shutdown, and no panic goes
-//! unnoticed.
+//! Supervised tokio tasks: they are named and instrumented, can finish their work at shutdown, and report every panic.
 
 use std::any::Any;
 use std::borrow::Cow;
@@ -62,7 +61,7 @@ pub fn panics() -> u64 {
 #[derive(Debug)]
 struct GroupInner {
     state: Mutex<State>,
-    /// Counts finished tasks, so that nobody has to poll for the end of one.
+    /// Counts finished tasks, so that waiters need not poll.
     ended: watch::Sender<u64>,
     draining: watch::Sender<bool>,
 }
@@ -107,8 +106,8 @@ impl TaskGroup {
         Spawner { shared: Arc::clone(&self.shared) }
     }
 
-    /// Returns when a task has panicked, and never if none does. The owner waits for this next to its main
-    /// work, and stops as well.
+    /// Completes when a task has panicked, and never otherwise. The group's owner awaits this alongside its main work,
+    /// so that a panic stops the service.
     pub async fn panicked(&self) -> TaskPanicked {
         self.shared.wait(|state| state.panicked.clone()).await
     }
@@ -168,7 +167,7 @@ impl Spawner {
         };
         let exit_guard = TaskExitGuard { id, shared: Arc::clone(&self.shared) };
         let body = async move {
-            // Moved in, so that it also runs if the task is aborted before its first step.
+            // Capture the guard in the future, so that it is dropped even if the task is aborted before its first poll.
             let exit_guard = exit_guard;
             if let Err(panic) = AssertUnwindSafe(future).catch_unwind().await {
                 exit_guard.record_panic(&*panic);
@@ -216,7 +215,7 @@ impl Spawner {
 }
 
 impl Task {
-    /// Aborts the task when it next waits.
+    /// Aborts the task at its next await point.
     pub fn abort(&self) {
         if let Some(running) = self.shared.lock().running.get(&self.id)
             && let Some(abort) = &running.abort
@@ -234,7 +233,7 @@ impl Task {
 impl Drain {
     /// Returns when the group drains. It can be used as the shutdown signal of a server.
     pub async fn requested(mut self) {
-        // An error means that the group is gone, which is just as good a reason.
+        // An error means that the group was dropped, which also counts as a request.
         let _ = self.draining.wait_for(|draining| *draining).await;
     }
 

@@ -1,4 +1,4 @@
-//! Logs for people or machines on standard error, and traces for a collector if one is configured.
+//! Sets up text or JSON logs on standard error, and trace export if a collector is configured.
 
 #[cfg(feature = "otlp")]
 mod environment;
@@ -50,7 +50,7 @@ pub enum TelemetryError {
     Filter {
         /// The filter.
         filter: String,
-        /// What is wrong.
+        /// The parse error.
         #[source]
         source: ParseError,
     },
@@ -83,7 +83,7 @@ impl Telemetry {
     /// With a collector, outside of a tokio runtime.
     pub fn init(self) -> Result<TelemetryGuard, TelemetryError> {
         let filter = parse_filter(self.filter.clone())?;
-        // Events quote what suites and clusters say.
+        // Log events quote text from suites and clusters, which a CI runner must not take for commands.
         let stderr = || {
             multibeam_text::ci::CiEscapingWriter::new(multibeam_files::BlockingWriter(
                 io::stderr().lock(),
@@ -137,7 +137,7 @@ impl Telemetry {
             .with_location(false)
             // The spans are held, not entered, so there is nothing to measure.
             .with_tracked_inactivity(false)
-            // It is the same for all spans, and they have a field with that name.
+            // The tracing target is the same for all spans, and would clash with their `target` field.
             .with_target(false)
             .with_tracer(provider.tracer("multibeam"))
             .with_filter(filter_fn(is_exported).with_max_level_hint(LevelFilter::DEBUG))
@@ -206,7 +206,7 @@ fn parse_filter(filter: String) -> Result<EnvFilter, TelemetryError> {
 }
 
 impl TelemetryGuard {
-    /// Why traces are not exported although a collector is configured, or not as the variables ask.
+    /// A warning if trace export is configured but disabled, or if `OTEL_*` sizes were capped.
     #[must_use]
     pub fn warning(&self) -> Option<&str> {
         self.warning.as_deref()

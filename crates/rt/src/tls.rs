@@ -1,5 +1,5 @@
-//! Mutual TLS: both sides present a certificate of the same authority. Plain text is possible only on
-//! loopback addresses, and only on request.
+//! Mutual TLS: both sides present a certificate from the same CA. Plain text is possible only on loopback addresses,
+//! and only on request.
 //!
 //! Certificates are renewed by replacing their files: every new connection, in both directions, uses their
 //! current content (see [`Credentials`]). That is why TLS is done here and not by tonic, whose settings
@@ -40,7 +40,7 @@ pub enum Security {
 /// The three PEM files of a service or user.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PemFiles {
-    /// The authority's certificate.
+    /// The CA certificate.
     pub authority: PathBuf,
     /// The certificate of the service or user; intermediate ones may follow.
     pub certificate: PathBuf,
@@ -56,11 +56,11 @@ pub enum TlsError {
     Read {
         /// The file.
         path: PathBuf,
-        /// What the system says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
-    /// A file is not what it should be.
+    /// A file lacks the expected PEM content.
     #[error("{path} contains no {expected} in PEM format")]
     Pem {
         /// The file.
@@ -68,7 +68,7 @@ pub enum TlsError {
         /// What the file should contain.
         expected: &'static str,
     },
-    /// The certificate was not issued by the authority, or it is not valid at this time.
+    /// The certificate was not issued by the CA, or it is not valid at this time.
     #[error(
         "{path} is not valid under {authority}: {} (hint: generate a new one with `multibeam pki`)",
         explain(source)
@@ -76,9 +76,9 @@ pub enum TlsError {
     NotValid {
         /// The certificate.
         path: PathBuf,
-        /// The authority's certificate.
+        /// The CA certificate.
         authority: PathBuf,
-        /// What is wrong.
+        /// The verification error.
         #[source]
         source: webpki::Error,
     },
@@ -87,7 +87,7 @@ pub enum TlsError {
     Identity {
         /// The certificate.
         path: PathBuf,
-        /// What is wrong.
+        /// The cause.
         #[source]
         source: IdentityError,
     },
@@ -98,7 +98,7 @@ pub enum TlsError {
         key: PathBuf,
         /// The certificate.
         certificate: PathBuf,
-        /// What the TLS library says.
+        /// The TLS library's error.
         #[source]
         source: rustls::Error,
     },
@@ -133,7 +133,7 @@ pub enum TlsError {
     OtherHolder {
         /// The holder since the start.
         expected: Identity,
-        /// The new one.
+        /// The holder of the new certificate.
         found: Identity,
     },
     /// The TLS library refuses the files.
@@ -141,9 +141,9 @@ pub enum TlsError {
     Setup {
         /// The certificate.
         certificate: PathBuf,
-        /// The authority's certificate.
+        /// The CA certificate.
         authority: PathBuf,
-        /// What the TLS library says.
+        /// The TLS library's error.
         #[source]
         source: rustls::Error,
     },
@@ -155,7 +155,7 @@ fn explain(error: &webpki::Error) -> String {
         webpki::Error::CertNotValidYet { .. } => {
             "it is not valid yet, check this machine's clock".to_owned()
         }
-        // All authorities of `multibeam pki` have the same name, so only the signature shows the difference.
+        // All CAs of `multibeam pki` have the same name, so only the signature shows the difference.
         webpki::Error::UnknownIssuer | webpki::Error::InvalidSignatureForPublicKey => {
             "a different CA issued it".to_owned()
         }

@@ -103,7 +103,7 @@ mod otlp {
 
     pub(super) fn extract(span: &Span, headers: &HeaderMap) {
         let context = get_text_map_propagator(|propagator| propagator.extract(&Headers(headers)));
-        // It fails only for spans that nobody records.
+        // This fails only for spans that are not recorded.
         let _ = span.set_parent(context);
     }
 }

@@ -17,7 +17,8 @@ use crate::transport;
 /// The longest path that fits into a socket address, without the final NUL (`unix(7)`).
 const MAX_SOCKET_PATH_BYTES: usize = 107;
 
-/// How long a server may be silent. The kernel reports its end, so it can only be suspended.
+/// How long a server may leave pings unanswered. The kernel reports a server's exit at once, so an unresponsive server
+/// is merely suspended.
 const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// A listening socket. Dropping it removes the socket's file.
@@ -60,25 +61,25 @@ pub enum SocketError {
     NotServed {
         /// The socket.
         path: PathBuf,
-        /// What the kernel says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
-    /// The file system refuses.
+    /// Another I/O error.
     #[error("cannot use the socket {path}")]
     Io {
         /// The socket.
         path: PathBuf,
-        /// What the kernel says.
+        /// The OS error.
         #[source]
         source: io::Error,
     },
 }
 
-/// Listens on `path` with mode 0600. A socket that nobody is listening on is replaced.
+/// Listens on `path` with mode 0600. A stale socket is replaced.
 ///
 /// # Errors
-/// If another process is listening on it, another kind of file is in its place, or the file system refuses.
+/// If another process is listening on it, the path is not a socket, or on an I/O error.
 ///
 /// # Panics
 /// Outside of a tokio runtime.
@@ -101,8 +102,8 @@ pub async fn listen(path: &Path) -> Result<Listener, SocketError> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
         Err(error) => return Err(io_error(error)),
     }
-    // The socket is created in a private directory that nobody else can enter, and moved to its place when
-    // its mode is right. So another user can never connect.
+    // Create the socket in a private directory, and move it into place once its mode is set, so that another user can
+    // never connect.
     let private = dir.join(format!(".{name}.{}", std::process::id()));
     fs::DirBuilder::new().mode(0o700).create(&private).map_err(io_error)?;
     let bound = bind_in(&private, path);
@@ -153,7 +154,7 @@ pub fn server() -> Server {
 /// Connects to the socket at `path`, and again whenever the connection has ended.
 ///
 /// # Errors
-/// If nobody is listening on it, or the file system refuses.
+/// If no process is listening on it, or on an I/O error.
 pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
     // Tried separately first, because the error of a channel does not say what is wrong with the socket.
     connect_stream(path).await.map_err(|source| connect_error(path, source))?;
@@ -167,7 +168,7 @@ pub async fn connect(path: &Path) -> Result<Channel, SocketError> {
         .connect_with_connector_lazy(connect))
 }
 
-/// The id of the process that listens on a socket. It has none here if it runs in another container.
+/// The id of the process that listens on a socket. `None` if it runs in another container.
 ///
 /// # Errors
 /// As [`connect`].
@@ -199,8 +200,8 @@ fn split_dir_and_name(path: &Path) -> Result<(&Path, &str), SocketError> {
     Ok((dir, name.ok_or_else(bad)?))
 }
 
-/// A path to the same socket that fits into a socket address. If it goes through an open directory, that is
-/// returned as well, and has to stay open while the path is used.
+/// A path to the same socket that fits into a socket address. A long path is shortened through `/proc/self/fd`, and the
+/// returned directory handle must stay open while it is used.
 fn short_socket_path(path: &Path) -> io::Result<(PathBuf, Option<File>)> {
     if path.as_os_str().len() <= MAX_SOCKET_PATH_BYTES {
         return Ok((path.to_owned(), None));

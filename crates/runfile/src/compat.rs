@@ -1,4 +1,4 @@
-//! A function and a variable of earlier releases.
+//! Backward compatibility: a deprecated function and an environment variable from earlier releases.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use crate::mode::Mode;
 use crate::settings::plugins::PluginList;
 use crate::{RunFileAnalysis, RunFileContents, read};
 
-/// Does the same as [`examine`](crate::examine), and also returns what the file says about plugins.
+/// Parses and validates a run file like [`examine`](crate::examine), and also returns the plugins that it configures.
 #[must_use]
 #[deprecated(note = "use `examine`")]
 pub fn examine_with_plugins(
@@ -18,7 +18,8 @@ pub fn examine_with_plugins(
     (analysis, plugins)
 }
 
-/// Writes `skipIdleWaits` where callers find it who have only a [`RunFile`](crate::RunFile).
+/// Records the run file's `skipIdleWaits` key, which cuts short a fixed wait in some Kubernetes specs, in the suite's
+/// environment. [`RunFile`](crate::RunFile) has no field for that key.
 pub(crate) fn set_skip_idle_waits_variable(env: &mut BTreeMap<String, String>) {
     env.insert("MULTIBEAM_SKIP_IDLE_WAITS".to_owned(), "1".to_owned());
 }

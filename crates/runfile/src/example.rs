@@ -1,4 +1,4 @@
-//! Run files with comments, as a starting point.
+//! Commented examples of run files (the YAML descriptions of test runs), for users to start from.
 
 /// An example of a run file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

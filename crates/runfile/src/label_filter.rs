@@ -1,8 +1,7 @@
-//! Finds mistakes in Ginkgo's label filters.
+//! Validates the syntax of Ginkgo label filters.
 //!
-//! The suite reads `labelFilter` with Ginkgo's own parser (`ParseLabelFilter` in its package `types`), which
-//! has the last word. The check here uses the same grammar, so that mistakes are reported with their position
-//! before anything starts:
+//! The suite parses `labelFilter` with Ginkgo's `types.ParseLabelFilter`, which is authoritative. This module uses the
+//! same grammar, so that mistakes are reported with their position before anything starts:
 //!
 //! ```text
 //! filter  = term { ( "&&" | "||" | "," ) term }
@@ -18,23 +17,23 @@ use crate::pattern;
 /// The characters that end a label.
 const DELIMITERS: &str = "&|!,()/";
 
-/// Ginkgo ignores the case of these.
+/// Ginkgo matches these names case-insensitively.
 const SET_OPERATIONS: [&str; 5] =
     ["containsAny", "containsAll", "consistsOf", "isSubsetOf", "isEmpty"];
 
 /// The only set operation without an argument.
 const IS_EMPTY: &str = "isEmpty";
 
-/// What is wrong with a filter.
+/// A syntax error in a filter.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct FilterError {
-    /// The first wrong character, from 0.
+    /// The index of the first invalid character, from 0.
     pub(crate) start: usize,
     /// How many characters are wrong.
     pub(crate) length: usize,
-    /// A lower-case fragment.
+    /// The error, as a lower-case sentence fragment.
     pub(crate) message: String,
-    /// What to do about it.
+    /// How to fix the error.
     pub(crate) hint: String,
 }
 
@@ -55,7 +54,7 @@ pub(crate) fn check(filter: &str) -> Result<(), FilterError> {
 struct FilterParser {
     text: Vec<char>,
     position: usize,
-    /// Where each group begins that is not closed yet.
+    /// The positions of unclosed parentheses.
     open_groups: Vec<usize>,
     /// Where the last token begins, and whether a term must follow it: after an operator, `!`, or `(`.
     last_token: Option<(usize, bool)>,

@@ -1,9 +1,9 @@
-//! Reads run files, in which people describe a run of Multibeam.
+//! Parses and validates run files, the YAML descriptions of Multibeam runs.
 //!
-//! The result is a [`RunFile`] with nothing left open: defaults are applied, matrices expanded, and
-//! references replaced. For a file with mistakes it is [`Diagnostics`] with the line, column, and a hint for
-//! each of them. This crate does not open files, read the environment, or start processes. Callers check
-//! whether paths exist, and resolve relative ones against the directory of the run file.
+//! The result is a fully resolved [`RunFile`]: defaults are applied, matrices expanded, and references replaced. For an
+//! invalid file it is [`Diagnostics`] with the line, column, and a hint for each error. This crate does not open files,
+//! read the environment, or start processes. Callers check whether paths exist, and resolve relative ones against the
+//! directory of the run file.
 //!
 //! A file is read in four steps:
 //!
@@ -76,25 +76,25 @@ static RUN_FILE_FORMAT: Format = Format {
     shorter: "use a matrix instead of repeating targets",
 };
 
-/// A run file without mistakes.
+/// A valid run file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParsedRunFile {
-    /// The run that it describes.
+    /// The run that the file describes.
     pub run: RunFile,
-    /// What is probably a mistake. To be shown, but not a reason to stop.
+    /// Probable mistakes, which should be shown but do not stop the run.
     pub warnings: Diagnostics,
-    /// The files and directories that it names.
+    /// The files and directories that the run file names.
     pub mentions: Vec<Mention>,
 }
 
-/// A run file that may have mistakes.
+/// The result of checking a run file, which may be invalid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RunFileAnalysis {
-    /// The run that it describes, if it has no mistakes.
+    /// The run that the file describes, if there are no errors.
     pub run: Option<RunFile>,
-    /// Every mistake and every warning.
+    /// All errors and warnings.
     pub found: Diagnostics,
-    /// The files and directories that it names, as far as they can be read despite the mistakes.
+    /// The files and directories that the run file names, as far as they can be read despite errors.
     pub mentions: Vec<Mention>,
 }
 
@@ -106,7 +106,7 @@ pub fn parse(file_name: &str, text: &str) -> Result<ParsedRunFile, Diagnostics> 
     parse_as(file_name, text, None)
 }
 
-/// Reads a run file, and selects the specs of a mode.
+/// Reads a run file. If `mode` (a preset such as `certified-conformance`) is given, it selects the specs.
 ///
 /// # Errors
 /// Returns every mistake in the file, including warnings. Settings that contradict the mode are mistakes.
@@ -150,28 +150,29 @@ pub fn examine(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileAnal
     read(file_name, bytes, mode).analysis
 }
 
-/// All that a run file says.
+/// Everything that is read from a run file.
 #[doc(hidden)]
 #[derive(Debug)]
 pub struct RunFileContents {
-    /// The run, and the file's mistakes.
+    /// The run, and the file's diagnostics.
     pub analysis: RunFileAnalysis,
-    /// Its plugins.
+    /// The configured plugins.
     pub plugins: PluginList,
     /// The pattern and the reason of each entry of `alsoSkip`, by the name of its target.
     pub skips: resolve::SkipsByTarget,
-    /// The keys of the top level that have a single value, each with its place. The options of a run are among them.
+    /// The top-level keys with scalar values, each with its position. They include the run's options.
     pub scalars: Vec<(String, Value, Place)>,
 }
 
-/// Reads a run file as far as its mistakes allow.
+/// Reads as much of a run file as its errors allow.
 #[doc(hidden)]
 #[must_use]
 pub fn read(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {
     read_contents(file_name, bytes, mode, false)
 }
 
-/// Like [`read`], but a target need not name a suite: workers get that of their cluster's release.
+/// Like [`read`], for a run on permanently deployed workers. The file need not name a suite, because those workers
+/// fetch the suite of their cluster's release.
 #[doc(hidden)]
 #[must_use]
 pub fn read_for_services(file_name: &str, bytes: &[u8], mode: Option<Mode>) -> RunFileContents {

@@ -1,15 +1,16 @@
-//! The files and directories that a run file names, so that callers can check them.
+//! Collects the external resources that a run file mentions, such as files and directories, with their positions.
+//! Callers check the resources, and report errors at those positions.
 
 use multibeam_document::Place;
 use multibeam_document::yaml::Span;
 
 use crate::settings::suite::{RawSuite, Suite};
 
-/// A file or directory that a run file names, with the position. The path is as written, but with
-/// references replaced. Relative ones start at the directory of the run file.
+/// A resource that a run file names, and its position in the file. Paths have their `${...}` references expanded.
+/// Relative paths start at the run file's directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Mention {
-    /// What is named.
+    /// The file or directory.
     pub what: MentionedResource,
     /// Where the path is written.
     pub place: Place,
@@ -17,10 +18,10 @@ pub struct Mention {
     pub context: Option<Place>,
 }
 
-/// What a run file names.
+/// An external resource that a run file names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MentionedResource {
-    /// The suite of a target.
+    /// The suite binary of a target (one cluster configuration under test).
     Binary {
         /// The target's name; empty when it has none.
         target: String,
@@ -55,7 +56,7 @@ pub enum MentionedResource {
         /// `None` is the current context.
         context: Option<String>,
     },
-    /// The file with logins to registries.
+    /// The Docker config file with registry credentials.
     DockerConfig {
         /// The path.
         path: String,
@@ -95,7 +96,7 @@ impl Mentions {
         }
     }
 
-    /// Adds what the suite of a target names.
+    /// Adds the resources that a target's suite names.
     pub(crate) fn add_suite(&mut self, target: &str, raw: &RawSuite, suite: &Suite) {
         if let Some(value) = &raw.binary {
             let (target, path) = (target.to_owned(), suite.binary.clone());
@@ -114,7 +115,7 @@ impl Mentions {
         }
     }
 
-    /// All mentions with their places, in the order in which they were added.
+    /// All mentions with their line and column, in the order in which they were added.
     pub(crate) fn with_positions(self, locate: impl Fn(Span) -> Place) -> Vec<Mention> {
         let mentions = self.0.into_iter().map(|(resource, span, context)| Mention {
             what: resource,

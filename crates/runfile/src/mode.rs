@@ -1,8 +1,7 @@
-//! The modes of `sonobuoy run --mode`: they have the same names, and select the same specs.
+//! Spec selection presets, with the same names and specs as `sonobuoy run --mode`.
 //!
-//! They come from Sonobuoy v0.57.5 (`cmd/sonobuoy/app/modes.go` of vmware-tanzu/sonobuoy). What its modes
-//! say about parallel runs is ignored: Multibeam runs specs in parallel where the suite allows it, and
-//! serial ones alone.
+//! The definitions come from Sonobuoy v0.57.5 (`cmd/sonobuoy/app/modes.go` of vmware-tanzu/sonobuoy). Sonobuoy's
+//! parallelism settings are ignored: Multibeam runs specs in parallel where the suite allows it, and serial ones alone.
 
 use std::fmt;
 
@@ -11,14 +10,14 @@ use serde::{Deserialize, Serialize};
 /// Every conformance spec has this in its name.
 const CONFORMANCE: &str = r"\[Conformance\]";
 
-/// What `conformance-lite` leaves out: the text of a tag or of a spec on each line.
+/// The tags and spec texts that `conformance-lite` skips, one per line.
 const LITE_SKIPS: &str = include_str!("../data/conformance-lite.txt");
 
 /// A preset that selects specs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Mode {
-    /// All conformance specs, as a certificate needs them.
+    /// All conformance specs, as CNCF certification requires.
     CertifiedConformance,
     /// The conformance specs that do not disturb other users of the cluster.
     NonDisruptiveConformance,
@@ -47,7 +46,7 @@ impl Mode {
         }
     }
 
-    /// Why the mode's results cannot be used for a certificate; `None` if they can.
+    /// Why the mode's results cannot be used for certification; `None` if they can.
     pub fn cannot_certify(self) -> Option<&'static str> {
         match self {
             Self::CertifiedConformance => None,
@@ -59,7 +58,7 @@ impl Mode {
         }
     }
 
-    /// Whether the mode's results can be used for a certificate, so that its runs are certified ones.
+    /// Whether the mode's results can be used for certification. Such a mode implies `certified: true`.
     pub fn certifies(self) -> bool {
         self.cannot_certify().is_none()
     }
@@ -102,7 +101,7 @@ fn pattern_for_any_release(text: &str) -> String {
             pattern = format!("{pattern}{TAGS}{}", words.join(" +"));
         }
     }
-    // The text must not go on with other words.
+    // Only a tag or the end of the text may follow.
     pattern + r" *(?:\[|$)"
 }
 

@@ -1,4 +1,5 @@
-//! The rules for the names of runs, targets, clusters, axes, labels, and variables.
+//! Validates the names in a run file: of runs, targets (cluster configurations under test), clusters, matrix axes,
+//! labels, and environment variables.
 
 /// Longest name of a target, in characters. Its directory name has at most as many bytes, well
 /// below the 255 of common file systems.
@@ -8,11 +9,11 @@ pub const MAX_TARGET_NAME: usize = 100;
 /// value of a Kubernetes label, so that the name can be used there.
 pub const MAX_PLAIN_NAME: usize = 63;
 
-/// The rule for the names of targets, in words.
+/// The rule for target names, as shown in error messages.
 pub(crate) const TARGET_NAME_RULE: &str = "up to 100 characters: letters, digits, spaces, and \
      . _ - / + = : @ , ( ), starting with a letter or digit, without \"..\"";
 
-/// The rule for the names of runs and clusters, in words.
+/// The rule for run and cluster names, as shown in error messages.
 pub(crate) const RUN_OR_CLUSTER_NAME_RULE: &str = "up to 63 letters, digits, dots, dashes, and underscores, starting and ending with a letter or digit";
 
 /// Names that a run uses for other things beside the directories of its targets, and device names
@@ -20,10 +21,10 @@ pub(crate) const RUN_OR_CLUSTER_NAME_RULE: &str = "up to 63 letters, digits, dot
 const RESERVED_DIRS: [&str; 9] =
     ["ledger", "spool", "logs", "con", "prn", "aux", "nul", "run", "runs"];
 
-/// Endings of files that a run writes beside the directories of its targets.
+/// Extensions of files that a run writes beside the directories of its targets.
 const RESERVED_EXTENSIONS: [&str; 6] = [".json", ".xml", ".sock", ".log", ".lock", ".tmp"];
 
-/// Why a target cannot have a name.
+/// Why a target name is invalid.
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub(crate) enum NameError {
     #[error("it is empty")]

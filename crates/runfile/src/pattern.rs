@@ -1,9 +1,8 @@
-//! Finds mistakes in Go regular expressions.
+//! Validates Go regular expressions.
 //!
-//! The suite compiles `focus` and `skip` with Go's `regexp` (RE2 syntax), and has the last word. The check
-//! here finds the usual mistakes before anything starts. Rust's parser accepts almost the same as RE2. The
-//! few things that only Go accepts are rewritten first, and the few that only Rust accepts are refused
-//! afterwards.
+//! The suite compiles `focus` and `skip` with Go's `regexp` (RE2 syntax), which is authoritative. This module finds
+//! common mistakes before anything starts. It uses Rust's regex parser, whose syntax is nearly the same: Go-only syntax
+//! is rewritten before parsing, and Rust-only syntax is rejected afterwards.
 
 use regex_syntax::ast::{self, Ast, RepetitionKind, RepetitionRange, Visitor};
 use regex_syntax::hir::{Hir, HirKind, Look};
@@ -14,14 +13,14 @@ const MAX_REPEAT: u32 = 1000;
 /// Deepest nesting of groups that is accepted. Go's own limit is 1,000.
 const NEST_LIMIT: u32 = 200;
 
-/// What is wrong with a pattern.
+/// A syntax error in a pattern.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct PatternError {
-    /// The first wrong character, from 0.
+    /// The index of the first invalid character, from 0.
     pub(crate) start: usize,
     /// How many characters are wrong.
     pub(crate) length: usize,
-    /// A lower-case fragment.
+    /// The error, as a lower-case sentence fragment.
     pub(crate) message: String,
 }
 
@@ -64,8 +63,8 @@ pub(crate) fn matches_everything(pattern: &str) -> bool {
     regex_syntax::parse(&rewrite_go_syntax(pattern).0).is_ok_and(|hir| matches_empty(&hir))
 }
 
-/// Finds a tag such as `[Conformance]` whose brackets are not escaped, so that it is a character class, which
-/// matches nearly every spec. Returns the index of its first character.
+/// Finds a tag such as `[Conformance]` with unescaped brackets, and returns its character index and text. Such a tag is
+/// a character class, and matches nearly every spec.
 pub(crate) fn find_unescaped_tag(pattern: &str) -> Option<(usize, String)> {
     let chars: Vec<char> = pattern.chars().collect();
     let mut index = 0;
@@ -91,7 +90,7 @@ pub(crate) fn find_unescaped_tag(pattern: &str) -> Option<(usize, String)> {
     None
 }
 
-/// `Conformance`, `sig-network`, `Feature:Volumes`; not `A-Za-z` or `aeiou`.
+/// Whether the text looks like a spec tag: `Conformance`, `sig-network`, `Feature:Volumes`; not `A-Za-z` or `aeiou`.
 fn is_tag(text: &str) -> bool {
     let word = text.split(':').next().unwrap_or_default();
     let is_lowercase_word =
@@ -171,8 +170,8 @@ fn check_flags(flags: &ast::Flags) -> Result<(), (ast::Span, &'static str)> {
     Ok(())
 }
 
-/// Rewrites what only Go accepts so that Rust's parser accepts it. Also returns, for each byte of the
-/// new text, the index of the character in the old one that it comes from.
+/// Rewrites Go-only syntax so that Rust's parser accepts it. Also returns, for each byte of the new text, the index of
+/// the original character that it comes from.
 fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
     let chars: Vec<char> = pattern.chars().collect();
     let mut out = String::new();
@@ -270,7 +269,7 @@ fn rewrite_go_syntax(pattern: &str) -> (String, Vec<usize>) {
     (out, origin)
 }
 
-/// Replaces punctuation that has a special meaning for Rust's parser after a backslash, such as `\<`.
+/// Maps punctuation that Rust's parser treats specially after a backslash, such as `\<`, to a harmless stand-in.
 fn escapable_stand_in(c: char) -> char {
     match c {
         '<' | '>' | '_' => '!',

@@ -1,5 +1,5 @@
-//! Turns a file as written into the run: expands matrices, replaces references, applies defaults, and finds
-//! duplicates.
+//! Resolves a parsed run file into a run: expands matrices into targets (cluster configurations under test), replaces
+//! `${...}` references, applies defaults, and finds duplicates.
 
 mod clusters;
 mod mode;
@@ -27,8 +27,8 @@ use scope::TemplateExpander;
 /// The pattern and the reason of each entry of `alsoSkip`, by the name of its target.
 pub(crate) type SkipsByTarget = BTreeMap<String, Vec<[String; 2]>>;
 
-/// Resolves the targets, and collects the files and directories that they name. The run can be used only if
-/// the sink has no errors.
+/// Resolves the targets, and collects their [`Mentions`]: the files and directories that they name. The run is usable
+/// only if no error was reported to `sink`.
 pub(crate) fn resolve(
     raw: RawRun,
     sink: &mut Sink<'_>,
@@ -82,7 +82,7 @@ pub(crate) fn resolve(
     (run, state.mentions, plugins, state.skips)
 }
 
-/// What earlier targets contain, to find duplicates.
+/// State accumulated over all targets: names for duplicate detection, and the collected mentions and skips.
 #[derive(Default)]
 struct ResolveState {
     target_directories: TargetDirectories,
@@ -110,7 +110,7 @@ fn resolve_target(
     state: &mut ResolveState,
     expander: &mut TemplateExpander<'_, '_>,
 ) -> Option<Target> {
-    // The most specific ones come last, and override the others.
+    // More specific labels come later, and override the others.
     let mut labels: BTreeMap<String, String> = BTreeMap::new();
     for (key, value) in &raw.labels {
         labels.insert(key.value.clone(), expander.expand(value, row, 0));
@@ -159,7 +159,7 @@ fn resolve_target(
 /// The directory names that are already in use.
 #[derive(Default)]
 struct TargetDirectories {
-    /// In lower case, because some file systems ignore case.
+    /// The target's name and position, by directory name in lower case, because some file systems ignore case.
     taken: BTreeMap<String, (String, Span)>,
 }
 

@@ -1,4 +1,4 @@
-//! The JSON schema of run files, made from the same tables as the type check.
+//! Generates the JSON schema of run files, from the same key definitions that the parser validates against.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! The format. Each group of settings has a file with its table, its defaults, and the code that reads it.
+//! The run file format, and helpers to read its values. Each submodule has one section's schema, defaults, and reader.
 
 pub(crate) mod also_skip;
 pub(crate) mod args;
@@ -41,7 +41,7 @@ pub(crate) static LABELS: Extra = Extra {
     value: Ty::Scalar,
 };
 
-/// A string that can have references.
+/// Reads a string that can contain `${...}` references.
 pub(crate) fn read_template(
     node: &Node,
     key: &str,
@@ -53,7 +53,7 @@ pub(crate) fn read_template(
     Template::read(value, scope, sink)
 }
 
-/// A list of strings that can have references. Items that are not strings have been reported already.
+/// Reads a list of strings that can contain references. The type check has already reported items of other types.
 pub(crate) fn read_template_list(
     node: &Node,
     key: &str,
@@ -69,7 +69,7 @@ pub(crate) fn read_template_list(
     Some(Spanned { value, span: list.span })
 }
 
-/// Keys that users choose themselves, with scalars as values.
+/// Reads a map with user-defined keys and scalar values.
 pub(crate) fn read_template_map(
     node: &Node,
     key: &str,
@@ -86,13 +86,13 @@ pub(crate) fn read_template_map(
         .collect()
 }
 
-/// A whole number that passed the type check.
+/// Reads an integer that passed the type check.
 pub(crate) fn read_u32(node: &Node, key: &str) -> Option<u32> {
     u32::try_from(node.get(key)?.integer()?).ok()
 }
 
-/// The `match` of a rule: a part of a spec's text, or a label. `None` if it is not a string. An empty one is
-/// a mistake, because it matches every spec; `catch_all_key` is the key to use for that.
+/// Reads a rule's `match` key: a part of a spec's text, or a label. `None` if the value is not a string. An empty
+/// string would match every spec, so it is reported as an error, with a hint to use `catch_all_key` instead.
 pub(crate) fn read_rule_match<'a>(
     rule: &'a Node,
     catch_all_key: &str,
@@ -107,7 +107,7 @@ pub(crate) fn read_rule_match<'a>(
     Some((node, pattern))
 }
 
-/// A value with a unit that passed the type check.
+/// Reads a duration or a size that passed the type check.
 pub(crate) fn read_duration_or_size<T: FromStr>(node: &Node, key: &str) -> Option<T> {
     node.get(key)?.string()?.parse().ok()
 }

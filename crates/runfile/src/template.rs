@@ -1,4 +1,4 @@
-//! Strings with `${matrix.AXIS}` and `${cluster.index}` in them.
+//! Parses and expands the `${matrix.AXIS}` and `${cluster.index}` references in a run file's strings.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ pub(crate) type MatrixRow = BTreeMap<String, String>;
 /// The part of the file that a string belongs to, which decides which references it can have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum ReferenceScope {
-    /// Outside of targets: none.
+    /// Outside of targets: no references.
     Run,
     /// In a target, or in a section that all targets share: the matrix.
     Target,
@@ -24,8 +24,8 @@ pub(crate) enum ReferenceScope {
 #[derive(Debug, Clone)]
 pub(crate) struct Template {
     pub(crate) span: Span,
-    /// Where the text begins, if it has no references and the file has exactly this text: then
-    /// every character has its own column.
+    /// The text's position, if it has no references and appears unchanged in the file. Offsets in the text then map
+    /// directly to columns.
     verbatim: Option<Span>,
     parts: Vec<Part>,
 }
@@ -97,7 +97,7 @@ impl Template {
         is_valid.then_some(template)
     }
 
-    /// The position of a part of the string; that of the whole scalar if the exact one is not known.
+    /// The position of a substring in the file. Falls back to the position of the whole YAML scalar.
     pub(crate) fn subspan(&self, from: usize, length: usize) -> Span {
         let Some(Span { start: Pos { line, column }, .. }) = self.verbatim else {
             return self.span;
@@ -128,14 +128,14 @@ impl Template {
         let part_length = |part: &Part| match part {
             Part::Text(text) => text.len(),
             Part::Axis(name) => row.get(&name.value).map_or(0, String::len),
-            // The digits of the largest number.
+            // The number of digits in `u32::MAX`.
             Part::ClusterIndex => 10,
         };
         self.parts.iter().map(part_length).sum()
     }
 
-    /// The string for one row of the matrix and one index of the cluster. An axis that the row does not
-    /// have gives an empty text; it has been reported before.
+    /// Expands the string for one matrix row and one cluster index. A reference to an unknown axis, which validation
+    /// has already reported, expands to nothing.
     pub(crate) fn expand(&self, row: &MatrixRow, cluster_index: u32) -> String {
         let mut out = String::new();
         for part in &self.parts {

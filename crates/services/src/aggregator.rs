@@ -1,4 +1,5 @@
-//! Starts and stops an aggregator: the service that stores results in the ledger, alone or in a Raft group.
+//! Starts and stops an aggregator: the service that stores the ledger (the durable record of all runs), alone or in a
+//! Raft group.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -32,13 +33,13 @@ use crate::lifecycle::{
     with_ipv4_fallback, write_address_file,
 };
 
-/// How many events of other members may wait for the thread that owns the ledger.
+/// The capacity of the channel that carries events from other members to the ledger's thread.
 const PEER_EVENT_CAPACITY: usize = 1024;
 
-/// How often `/ready` is brought up to date with whether the group has a leader.
+/// How often to check for a leader, to update `/ready`.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// How an aggregator runs.
+/// The configuration of an aggregator.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Where the aggregator listens.
@@ -47,11 +48,11 @@ pub struct Settings {
     pub data: PathBuf,
     /// The member's number in the group. Without one, it is one more than the number at the end of the host name.
     pub node: Option<u64>,
-    /// The founding members, each with its URL. Without any, it is the only one.
+    /// The founding members' numbers and URLs. If empty, this aggregator is the only member.
     pub members: Vec<(u64, String)>,
-    /// Whether it waits to be added to a group that exists.
+    /// Whether this aggregator waits to be added to an existing group.
     pub join: bool,
-    /// The URL where the other members reach it.
+    /// The URL at which the other members reach this aggregator.
     pub address: Option<String>,
     /// The name of the group.
     pub group: String,
@@ -61,11 +62,11 @@ pub struct Settings {
     pub tls: Tls,
 }
 
-/// Serves a ledger, alone or as a member of a group, until it is asked to stop. If the ledger hangs, there can be no
-/// clean shutdown: the error is announced, and `abort` is called.
+/// Serves a ledger, alone or as a member of a group, until a signal arrives. If the ledger hangs, a clean shutdown is
+/// impossible: the error is reported, and `abort` is called.
 ///
 /// # Errors
-/// When it cannot start or has failed.
+/// When the aggregator cannot start, or fails while running.
 pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> Result<(), Error> {
     let readiness = Readiness::new();
     let (serving, has_leader) = (readiness.latch("serving"), readiness.latch("leader"));
@@ -121,7 +122,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     let connection_closer = incoming.cutter();
     let server = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(&spawner, "aggregator", connection_closer, server);
-    // Not earlier: if the start hangs, the first signal must end the program.
+    // Install the handlers only now, so that the first signal kills the process if start-up hangs.
     let mut signals = signals()?;
     write_address_file(bound_address, settings.addresses.file.as_deref())?;
     tracing::info!(address = %bound_address, %node, data = %settings.data.display(), "aggregator ready");
@@ -141,8 +142,8 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
         },
         panicked = tasks.panicked() => ShutdownReason::failed(&panicked, notices),
     };
-    // Shut down the ledger first: waiting calls are answered, and another member becomes leader before this
-    // one is gone.
+    // Shut down the ledger first, so that pending calls get a response and another member becomes leader before this
+    // one exits.
     let ledger_result = match &cause {
         ShutdownReason::Signal(_) => {
             let ledger_result = ledger.shutdown().await;
@@ -157,7 +158,7 @@ pub async fn serve(settings: Settings, notices: &Notices, abort: fn() -> !) -> R
     result
 }
 
-/// Keeps the readiness up to date: without a leader, no call is answered here.
+/// Updates the readiness. Without a leader, this member cannot serve requests.
 async fn watch_leader(ledger: Handle, has_leader: Latch) {
     loop {
         let status = ledger.status();
@@ -166,7 +167,8 @@ async fn watch_leader(ledger: Handle, has_leader: Latch) {
                 has_leader.unready("its disk is nearly full")
             }
             Some(_) => has_leader.ready(),
-            // It has stored nothing yet, so replacing other members cannot lose anything.
+            // This member has stored nothing yet, so report it as waiting instead of unready: restarting other members
+            // cannot lose data.
             None if status.last < status.first && status.term <= 1 => {
                 has_leader.set_waiting("no leader")
             }
@@ -195,7 +197,7 @@ fn resolve_node_id(settings: &Settings) -> Result<NodeId, Error> {
     }
 }
 
-/// How this member begins with an empty directory, and the address at which the others reach it.
+/// The initial membership, used if the data directory is empty, and this member's address for its peers.
 fn membership(
     settings: &Settings,
     node: NodeId,

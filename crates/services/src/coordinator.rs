@@ -1,4 +1,7 @@
 //! Starts and stops a coordinator: the service that decides which spec runs on which worker.
+//!
+//! The `Hub` holds the coordinator's runs and its role, active or standby. Decisions are recorded in the ledger, a log
+//! that the aggregator services store.
 
 use multibeam_coordinator::files::FilesService;
 use multibeam_coordinator::progress::ProgressService;
@@ -22,7 +25,7 @@ use crate::lifecycle::{
     with_ipv4_fallback, write_address_file,
 };
 
-/// How a coordinator runs.
+/// The configuration of a coordinator.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// Where the coordinator listens.
@@ -31,16 +34,16 @@ pub struct Settings {
     pub aggregator: Vec<String>,
     /// The coordinator's name in the ledger and in messages. Default: its address and host name.
     pub name: Option<String>,
-    /// Whether it becomes active at once, even if another one is active and healthy.
+    /// Whether this coordinator becomes active at once, even if another one is active and healthy.
     pub take_over: bool,
 }
 
-/// Runs a coordinator until it is asked to stop. While another coordinator is active, this one is a standby.
-/// `start_clients` starts what runs in the same process and acts as a user. It gets clients of the coordinator, and the URL
-/// that other users need.
+/// Runs a coordinator until a signal arrives. While another coordinator is active, this one is a standby.
+/// `start_clients` starts in-process clients, such as the web UI. It receives a connection to the coordinator, and the
+/// URL for external users.
 ///
 /// # Errors
-/// When it cannot start or has failed.
+/// When the coordinator cannot start, or fails while running.
 pub async fn serve(
     settings: Settings,
     security: Security,
@@ -124,7 +127,7 @@ pub async fn serve(
     let connection_closer = incoming.cutter();
     let server = router.serve_with_incoming_shutdown(incoming, spawner.drain().requested());
     spawn_server(&spawner, "coordinator", connection_closer, server);
-    // Not earlier: if the start hangs, the first signal must end the program.
+    // Install the handlers only now, so that the first signal kills the process if start-up hangs.
     let mut signals = signals()?;
     write_address_file(address, settings.addresses.file.as_deref())?;
     tracing::info!(%address, "coordinator ready");

@@ -1,4 +1,4 @@
-//! A client for a group of aggregators: listing, adding, and removing members.
+//! A client for the Raft group of aggregators (the services that store results): lists, adds, and removes members.
 
 use std::time::Duration;
 
@@ -21,7 +21,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check a new member.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// After this many checks without a sign of the new member, the user is told what may be wrong.
+/// After this many polls without a response from the new member, the user gets a hint.
 const POLLS_BEFORE_HINT: u32 = 20;
 
 /// A group of aggregators.
@@ -42,7 +42,7 @@ impl Group {
     /// The members, as the leader knows them; `None` without a leader.
     ///
     /// # Errors
-    /// When the group refuses.
+    /// When the group rejects the request.
     pub async fn members(&self) -> Result<Option<ListMembersResponse>, Error> {
         retry_with_timeout(STATUS_TIMEOUT, || self.list_members(false)).await
     }
@@ -56,10 +56,10 @@ impl Group {
         response.ok_or_else(|| timeout_error("aggregator", STATUS_TIMEOUT))
     }
 
-    /// Adds a member. It follows first, and votes later.
+    /// Adds a member. It starts as a learner, and becomes a voter once it has caught up.
     ///
     /// # Errors
-    /// When the group refuses it, or has no leader.
+    /// When the group rejects the member, or has no leader.
     pub async fn add(&self, node: u64, address: &str) -> Result<(), Error> {
         call_leader(|| {
             let (mut client, address) = (self.0.clone(), address.to_owned());
@@ -69,7 +69,7 @@ impl Group {
         .map(drop)
     }
 
-    /// Removes a member for good. `force` allows it when fewer than a majority of the others are alive.
+    /// Removes a member permanently. `force` allows it when fewer than a majority of the others are alive.
     ///
     /// # Errors
     /// As for [`Group::add`].
@@ -82,10 +82,10 @@ impl Group {
         .map(drop)
     }
 
-    /// Waits until a new member votes, and tells its progress.
+    /// Waits until a new member becomes a voter, and reports its progress.
     ///
     /// # Errors
-    /// When it is removed in the meantime, or the group has no leader.
+    /// When the member is removed in the meantime, or the group has no leader.
     pub async fn until_it_votes(&self, node: u64, notices: &Notices) -> Result<(), Error> {
         let (mut last_matched, mut unanswered_polls) = (None, 0);
         loop {
@@ -102,7 +102,7 @@ impl Group {
                 notices
                     .info(format_args!("member {node} has {matched} of {} entries", list.commit));
             }
-            // While a member receives a large state, it has no entries, but it is alive.
+            // While a member receives a large snapshot, it has no entries, but it is alive.
             unanswered_polls = if member.alive() { 0 } else { unanswered_polls + 1 };
             if unanswered_polls == POLLS_BEFORE_HINT {
                 let waited = (POLL_INTERVAL * POLLS_BEFORE_HINT).as_secs();
@@ -143,7 +143,7 @@ fn timeout_error(role: &str, timeout: Duration) -> Error {
     )
 }
 
-/// Calls until there is an answer. An election takes a second or two.
+/// Retries a call until the leader responds. An election takes a second or two.
 async fn call_leader<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
 where
     F: Future<Output = Result<Response<T>, Status>>,

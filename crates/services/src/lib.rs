@@ -1,5 +1,5 @@
-//! A coordinator, an aggregator, or a worker as a program of its own: its start, its pages for operators, and its
-//! shutdown at a signal. docs/operations.md says how to run them.
+//! Runs a coordinator, aggregator, or worker as a standalone service: start-up, health and metrics endpoints, and
+//! shutdown on a signal. See docs/operations.md.
 
 pub mod aggregator;
 pub mod coordinator;

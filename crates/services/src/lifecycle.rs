@@ -1,4 +1,4 @@
-//! What all services have in common: addresses, pages for operators, signals, and shutdown.
+//! Start-up and shutdown code that all services share: addresses, health and metrics endpoints, and signals.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -16,7 +16,6 @@ use multibeam_runner::files::write_error;
 
 use multibeam_runner::error::{Error, ErrorKind, OrFailWithSource as _};
 
-/// A day.
 pub(crate) const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Where a service can be reached.
@@ -30,22 +29,22 @@ pub struct Addresses {
     pub admin: Option<SocketAddr>,
 }
 
-/// `[::]` accepts both address families. On a kernel without IPv6, `0.0.0.0` takes its place.
+/// Replaces the dual-stack address `[::]` with `0.0.0.0` on a kernel without IPv6.
 pub(crate) fn with_ipv4_fallback(address: SocketAddr) -> SocketAddr {
     let lacks_ipv6 =
         address.ip() == Ipv6Addr::UNSPECIFIED && UdpSocket::bind((address.ip(), 0)).is_err();
     if lacks_ipv6 { (Ipv4Addr::UNSPECIFIED, address.port()).into() } else { address }
 }
 
-/// Writes the address of a service to a file. The file appears complete, for scripts that wait for it.
+/// Writes the service's address to a file. The write is atomic, because scripts wait for the file to appear.
 pub(crate) fn write_address_file(address: SocketAddr, file: Option<&Path>) -> Result<(), Error> {
     let Some(file) = file else { return Ok(()) };
     let write_result = AtomicFile::unique(file).write(format!("{address}\n"));
     write_result.map_err(|error| write_error(file, error))
 }
 
-/// Reloads certificates when they change, and at once on SIGHUP. (Without a handler, SIGHUP would end the
-/// program.) With an expired certificate a service is not ready, even if its open connections still work.
+/// Reloads certificates when they change, and immediately on SIGHUP, which would otherwise kill the process. Marks the
+/// service unready once its certificate expires, even if its open connections still work.
 pub(crate) fn watch_certificates(
     security: &Security,
     spawner: &Spawner,
@@ -59,7 +58,7 @@ pub(crate) fn watch_certificates(
     }
 }
 
-/// Serves the pages for operators and probes, if there is an address for them.
+/// Serves `/live`, `/ready`, and `/metrics`, if an address is configured.
 ///
 /// # Errors
 /// When the address cannot be used.
@@ -73,15 +72,14 @@ pub(crate) fn start_admin_server(
     address.map(start).transpose().or_fail(ErrorKind::Environment)
 }
 
-/// The signals that end a service.
+/// Installs handlers for the signals that shut a service down.
 ///
 /// # Errors
-/// When they cannot be caught.
+/// When the handlers cannot be installed.
 pub fn signals() -> Result<Signals, Error> {
     Signals::new().map_err(|error| Error::environment("cannot wait for signals").caused_by(error))
 }
 
-/// Why a service ends.
 #[derive(Debug)]
 pub(crate) enum ShutdownReason {
     /// A signal has asked the service to stop.
@@ -93,13 +91,13 @@ pub(crate) enum ShutdownReason {
 // === impl ShutdownReason ===
 
 impl ShutdownReason {
-    /// The service has failed. The error is announced now, before the log lines of the shutdown.
+    /// The service has failed. The error is reported now, before the log lines of the shutdown.
     pub(crate) fn failed(error: &dyn std::error::Error, notices: &Notices) -> Self {
         Self::Finished(Err(notices.announce(Error::of(ErrorKind::Environment, error))))
     }
 }
 
-/// Shuts a service down: cleanly if it was asked to, otherwise as far as possible.
+/// Shuts a service down: gracefully after a signal, and otherwise on a best-effort basis.
 ///
 /// # Errors
 /// When the service has failed, or fails during the shutdown.

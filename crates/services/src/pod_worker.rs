@@ -1,4 +1,4 @@
-//! A worker in a pod. It waits until `multibeam run` connects to it, and ends when that does not come back.
+//! Support for a worker in a pod, which waits for `multibeam run` to connect and exits if it stays disconnected.
 
 use std::path::Path;
 use std::time::Duration;
@@ -22,7 +22,7 @@ pub(crate) async fn listen(port: u16, spawner: &Spawner) -> Result<ReverseListen
     Ok(listener)
 }
 
-/// The worker's pod, if it belongs to a namespace that ends with its run.
+/// The worker's pod, if it is in a temporary namespace that is deleted after the run.
 ///
 /// # Errors
 /// When its name or its credentials cannot be used.
@@ -45,8 +45,8 @@ pub(crate) async fn own_pod(
     Ok(Some(OwnPod::new(cluster, namespace, name)))
 }
 
-/// Waits until nobody needs this worker. In a namespace of its run, a worker stays as long as others are
-/// needed: a pod that ends could disturb their specs.
+/// Waits until no client has been connected for `idle_timeout`. In a run's temporary namespace, also waits until the
+/// other workers are unused, because an exiting pod could disturb their specs.
 pub(crate) async fn wait_until_abandoned(
     listener: ReverseListener,
     idle_timeout: Duration,

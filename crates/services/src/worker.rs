@@ -30,10 +30,10 @@ use tokio::sync::watch;
 use crate::lifecycle::{DAY, signals, start_admin_server, watch_certificates};
 use crate::pod_worker::{listen, own_pod, wait_until_abandoned};
 
-/// How often a worker checks that its suite is there.
+/// How often a worker checks that its suite binary exists.
 const SUITE_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How a worker runs.
+/// The configuration of a worker.
 #[derive(Clone, Debug)]
 pub struct Settings {
     /// The name of its cluster in run files.
@@ -53,13 +53,13 @@ pub struct Settings {
     pub data: Option<PathBuf>,
     /// For how many days the output of a run is kept. 0 is forever.
     pub keep_days: u32,
-    /// How many GiB of output are kept. 0 is all.
+    /// How many GiB of output are kept. 0 means no limit.
     pub keep_gib: u32,
     /// The URLs of the coordinators.
     pub coordinator: Vec<String>,
     /// The URLs of the aggregators.
     pub aggregator: Vec<String>,
-    /// A loopback port where it waits for a run to connect, in place of those URLs.
+    /// A loopback port on which to wait for a run to connect, instead of dialling coordinators and aggregators.
     pub accept: Option<u16>,
     /// How long the worker waits for a connection at `accept`.
     pub patience: Duration,
@@ -71,10 +71,11 @@ pub struct Settings {
     pub tls: Tls,
 }
 
-/// Runs a worker until it is asked to stop. A worker that was given up starts again under a new name.
+/// Runs a worker until a signal arrives. If the coordinator declares the worker lost, the worker restarts under a new
+/// name.
 ///
 /// # Errors
-/// When it cannot start, or is refused.
+/// When the worker cannot start, or the coordinator rejects it.
 pub async fn serve(settings: Settings, notices: &Notices) -> Result<(), Error> {
     serve_with_registry(settings, None, notices).await
 }
@@ -90,7 +91,8 @@ pub async fn serve_with_registry(
     notices: &Notices,
 ) -> Result<(), Error> {
     let setup = WorkerSetup::new(settings.suite.is_some(), registry, notices.clone())?;
-    // A run that connects to its workers has done this for them.
+    // A worker that listens on `accept` skips the per-target set-up, such as fetching the suite, because the connecting
+    // `multibeam run` prepares the targets.
     let setup = settings.accept.is_none().then(|| Arc::new(setup) as Arc<dyn TargetSetup>);
     let readiness = Readiness::new();
     let serving = readiness.latch("serving");
@@ -102,7 +104,8 @@ pub async fn serve_with_registry(
         None => None,
     };
     let (coordinator, aggregator) = match &listener {
-        // They are one program, but each gets a connection of its own: heartbeats do not wait for reports.
+        // The connecting process is both coordinator and aggregator. Each role gets its own connection, so that
+        // heartbeats do not queue behind reports.
         Some(listener) => (listener.endpoints(), listener.endpoints()),
         None => {
             let security = connect::security(&settings.tls)?;
@@ -198,7 +201,7 @@ fn lock_data_dir(data: &Path) -> Result<File, Error> {
     }
 }
 
-/// Keeps the readiness up to date: a worker is ready while a coordinator knows it and its suite is there.
+/// Updates the readiness: a worker is ready while it is registered with a coordinator and its suite binary exists.
 fn watch_readiness(
     readiness: &Readiness,
     metrics: &WorkerMetrics,
@@ -233,7 +236,7 @@ fn watch_readiness(
     });
 }
 
-/// Counts the signals that ask the program to stop.
+/// Counts shutdown signals.
 fn count_signals(mut signals: Signals, count: watch::Sender<u32>, spawner: &Spawner) {
     spawner.spawn_until_drain("signals", async move {
         let mut debounce = SignalDebouncer::default();
@@ -245,8 +248,7 @@ fn count_signals(mut signals: Signals, count: watch::Sender<u32>, spawner: &Spaw
     });
 }
 
-/// Waits until the program was asked this many times.
 async fn wait_for_stop_requests(mut stop_requests: watch::Receiver<u32>, min_count: u32) {
-    // An error means that the counting task is gone, so everything is ending.
+    // An error means that the counting task has exited, so the service is shutting down anyway.
     let _ = stop_requests.wait_for(|count| *count >= min_count).await;
 }

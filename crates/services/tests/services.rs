@@ -1,6 +1,6 @@
 //! An aggregator, a coordinator, and a worker start, find each other, and stop at a signal.
 //!
-//! A signal reaches a whole process, so each service is a copy of this program, which has a `main` of its own.
+//! A signal reaches a whole process, so each service runs in a copy of this test binary, which has its own `main`.
 #![allow(clippy::unwrap_used, reason = "a failed test may panic")]
 
 use std::io::{Read as _, Write as _};

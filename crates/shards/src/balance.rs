@@ -1,8 +1,9 @@
-//! Spreads work over shards, so that the slowest ends early.
+//! Assigns work to shards so that the slowest shard finishes as early as possible.
 //!
-//! A shard takes as long as its busiest process, plus its serial specs. So long parallel specs belong together, away
-//! from long serial ones. But jobs with fewer processes than assumed do best if all shards have the same sum. So this
-//! looks for the earliest end that can be reached, and gives up only as much of the even sums as that end needs.
+//! A shard takes as long as its busiest process, plus its serial specs. That favors grouping long parallel specs, away
+//! from long serial ones. However, a job with fewer processes than assumed does best if all shards have equal total
+//! work. The algorithm therefore finds the earliest deadline it can meet, and keeps the totals as even as that deadline
+//! allows.
 //!
 //! All numbers are integers: every machine has to come to the same result.
 
@@ -11,7 +12,7 @@ use std::cmp::Reverse;
 /// How many processes a job is assumed to have. Its real number may depend on its machine.
 pub const PROCESSES: usize = 8;
 
-/// Weights of keeping long parallel specs together, against making the shards' sums even. Tried in this order.
+/// How strongly to prefer grouping long parallel specs over even totals. The weights are tried in this order.
 const WEIGHTS: [u64; 8] = [0, 1, 2, 4, 6, 8, 16, 64];
 
 /// Specs that stay in one shard. Times are in milliseconds.
@@ -23,10 +24,10 @@ pub struct Work {
     pub serial: u64,
 }
 
-/// What a shard has got so far.
+/// The work assigned to a shard so far.
 #[derive(Clone, Copy, Default)]
 struct Load {
-    /// The time of each process, the least first.
+    /// The busy time of each process, in ascending order.
     processes: [u64; PROCESSES],
     serial: u64,
     sum: u64,
@@ -54,7 +55,7 @@ pub fn balance(work: &[Work], shard_count: usize) -> Vec<usize> {
     }
 }
 
-/// Places the work in this order; `None` if a shard would not be done by `deadline`.
+/// Assigns the work greedily in `order`; `None` if a shard would miss the `deadline`.
 fn assign(
     work: &[Work],
     order: &[usize],

@@ -1,5 +1,6 @@
-//! What a `ginkgo` command says about itself. A command can fail although all of its runs have passed: a package does
-//! not compile, a plain Go test fails, the source has focused specs, or the command is killed between two suites.
+//! Records of how `ginkgo` commands finished, and their effect on a merged run. A command can fail although all of its
+//! runs passed: a package does not compile, a plain Go test fails, the source has focused specs, or the command is
+//! killed between two suites.
 
 use std::collections::BTreeMap;
 
@@ -8,51 +9,52 @@ use serde::{Deserialize, Serialize};
 
 use crate::shard::Shard;
 
-/// One try of a command.
+/// One attempt of a command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CommandRecord {
-    /// Tells it from all other tries.
+    /// The unique id of this attempt.
     pub id: String,
-    /// A key that is equal for all tries of a command in one job.
+    /// A key that is the same for all attempts of a command in one job.
     pub key: String,
-    /// The shard of its job.
+    /// The shard of the command's job.
     pub shard: Option<Shard>,
     /// When it started.
     pub started: GoTime,
     /// When it ended; absent if it was killed.
     pub ended: Option<GoTime>,
-    /// Why it has failed, apart from its runs.
+    /// Failures that happened outside the command's runs.
     pub failures: Vec<String>,
-    /// The id of each of its runs, and whether that has passed.
+    /// Whether each of the command's runs passed, by run id.
     pub runs: BTreeMap<String, bool>,
-    /// The SHA-256 of its coverage profile, if that lies beside the record because there is no run to keep it.
+    /// The SHA-256 of the coverage profile, if it is stored next to the record because the command has no run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub profile: Option<String>,
 }
 
-/// A record that `merge` has found.
+/// A command record, and where `multibeam merge` found it.
 #[derive(Clone, Debug)]
 pub struct LocatedCommandRecord {
     record: CommandRecord,
-    /// Its file, for the user.
+    /// The record's path, for messages.
     path: String,
-    /// Whether it is the copy in one of its runs. The user may have chosen only that run.
+    /// Whether this is the copy inside one of the command's runs. The user may then be merging only that run, so the
+    /// command's other runs may be absent if they passed.
     is_copy: bool,
 }
 
-/// What the records of commands mean for a merged run.
+/// The effect of the command records on a merged run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CommandAssessment {
-    /// Why it is incomplete.
+    /// Why the merged run is incomplete.
     pub problems: Vec<String>,
-    /// A sentence for each failure that a later try replaces.
+    /// A message for each failure that a later attempt supersedes.
     pub superseded_failures: Vec<String>,
 }
 
 impl CommandRecord {
-    /// A try that has just started.
+    /// An attempt that has just started.
     #[must_use]
     pub fn new(id: String, key: String, shard: Option<Shard>, started: GoTime) -> Self {
         Self {
@@ -69,13 +71,13 @@ impl CommandRecord {
 }
 
 impl LocatedCommandRecord {
-    /// The record in the file `path`.
+    /// Wraps a record that was read from `path`.
     #[must_use]
     pub fn new(record: CommandRecord, path: String, is_copy: bool) -> Self {
         Self { record, path, is_copy }
     }
 
-    /// All that is wrong with it, if these runs are there.
+    /// The command's failures and missing runs. `runs` has the ids of the available runs.
     fn problems(&self, runs: &[String]) -> Vec<String> {
         let CommandRecord { shard, ended, failures, .. } = &self.record;
         let mut problems = failures.clone();
@@ -90,13 +92,13 @@ impl LocatedCommandRecord {
     }
 }
 
-/// Lets the try of each command count that started last. `runs` has the ids of all runs that were found.
+/// Evaluates command records, counting the latest attempt of each command. `runs` has the ids of all available runs.
 #[must_use]
 pub fn assess_commands(
     mut commands: Vec<LocatedCommandRecord>,
     runs: &[String],
 ) -> CommandAssessment {
-    // A try may be there several times: in its runs, and from before and after its end.
+    // An attempt may appear several times: copied into its runs, and from before and after it finished.
     commands.sort_by_cached_key(|LocatedCommandRecord { record, path, is_copy }| {
         let progress = (record.ended.is_some(), record.runs.len(), !is_copy, path.clone());
         (
@@ -113,7 +115,7 @@ pub fn assess_commands(
         assessment.problems.extend(last.problems(runs));
         for replaced in earlier {
             let problems = replaced.problems(runs).into_iter();
-            // Two that ran at the same time are two cells of a matrix.
+            // Attempts that overlap in time are two jobs of a CI matrix, not a retry, so both count.
             if replaced
                 .record
                 .ended

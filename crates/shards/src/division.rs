@@ -1,4 +1,4 @@
-//! Which specs each shard runs.
+//! Divides the selected specs in a suite's catalog (its spec list) among shards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -15,16 +15,17 @@ use serde_json::value::{RawValue, to_raw_value};
 use crate::balance::{Work, balance};
 use crate::shard::Shard;
 
-/// The selected specs of each shard, by the text that Ginkgo's filters match, and sorted by it.
+/// For each shard, the sorted texts of its specs. A spec's text is the string that Ginkgo's filters match.
 ///
-/// Specs with the same text are in the same shard, because no filter tells them apart. So are those of an Ordered
-/// container. A spec whose name changes at each start is known by its [place](changing_places) instead.
+/// Specs with the same text are in the same shard, because no filter tells them apart. So are the specs of an Ordered
+/// container. A spec whose name changes at each start is identified by its [source location](changing_name_locations)
+/// instead.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Division(Vec<Vec<String>>);
 
 impl Division {
-    /// Divides the selected specs among `count` shards. `expected_duration` gives the duration of a spec by its full text. The
-    /// order of the catalog makes no difference.
+    /// Divides the selected specs among `count` shards. `expected_duration` takes the full text of a spec. The order of
+    /// the catalog makes no difference.
     #[must_use]
     pub fn of(catalog: &Catalog, count: u32, expected_duration: impl Fn(&str) -> Duration) -> Self {
         let units = indivisible_units(catalog);
@@ -49,7 +50,7 @@ impl Division {
         Self(parts)
     }
 
-    /// Like [`Self::of`], for a suite whose specs at `locations` have names that change.
+    /// Like [`Self::of`], for a suite whose specs at `locations` have changing names.
     #[doc(hidden)]
     #[must_use]
     pub fn with_changing_names(
@@ -68,7 +69,7 @@ impl Division {
         Self::of(&catalog, count, expected_duration)
     }
 
-    /// The name by which it knows a spec with this text at this line of the source.
+    /// The name that identifies a spec in this division: its source location if its name changes, or else `text`.
     pub(crate) fn spec_name(&self, text: String, file: &str, line: i64) -> String {
         let location = location_name(file, line);
         if self.0.iter().any(|part| part.binary_search(&location).is_ok()) {
@@ -119,7 +120,8 @@ impl Division {
         catalog
     }
 
-    /// The [encoded](Admission::encode) admission of one shard: as if a filter had left out the specs of the others.
+    /// The [encoded](Admission::encode) admission (catalog and dry-run report) of one shard, as if a filter had
+    /// excluded the other shards' specs.
     ///
     /// # Errors
     /// If the report of the dry run is not as Ginkgo writes it.
@@ -145,7 +147,7 @@ impl Division {
     }
 }
 
-/// The lines of the source with specs that have other names in a second discovery of the same suite.
+/// The source locations of specs whose names differ between two listings of the same suite.
 #[doc(hidden)]
 #[must_use]
 pub fn changing_name_locations(first: &Catalog, second: &Catalog) -> BTreeSet<String> {
@@ -154,12 +156,13 @@ pub fn changing_name_locations(first: &Catalog, second: &Catalog) -> BTreeSet<St
     renamed.map(|spec| location_name(&spec.location.file, spec.location.line.into())).collect()
 }
 
-/// A line of the source in the place of a name. The directory is left out, because jobs may build in different ones.
+/// A source location as a substitute for a spec name. The directory is omitted, because jobs may build in different
+/// ones.
 fn location_name(file: &str, line: i64) -> String {
     format!("[changing name] {}:{line}", file.rsplit('/').next().unwrap_or(file))
 }
 
-/// What makes the report of a spec that never began. Without a message, it looks as if a filter had left it out.
+/// A substitute report for a spec that never started. Without a message, the spec looks excluded by a filter.
 pub(crate) fn skipped_substitute(message: String) -> Substitute {
     let (start_time, end_time) = (GoTime::zero(), GoTime::zero());
     Substitute {

@@ -1,9 +1,9 @@
-//! Divides a run among jobs that share nothing, and merges their results into one run.
+//! Divides a run among independent CI jobs, and merges their results into one run.
 //!
 //! A division must be equal on every machine, so it uses no floating point and no host properties.
 //!
-//! Every job computes the same [`Division`] from the suite's catalog and the expected durations, runs its own
-//! [`Shard`] of it, and leaves a [`Record`] beside its results. [`merge`] checks that the records agree and that each
+//! Every job computes the same [`Division`] of the specs from the suite's spec list and the expected durations, runs
+//! its own [`Shard`], and leaves a [`Record`] beside its results. [`merge`] checks that the records agree and that each
 //! selected spec has exactly one result.
 //!
 //! The crate opens no file and reads no clock. The same jobs, in any order, give the same run.

@@ -1,12 +1,12 @@
-//! Makes one run of the results of several jobs.
+//! Merges the results of several CI jobs into one run.
 //!
-//! 1. [`sort`] puts the [`Job`]s' results into targets, and decides which count. It only needs their small files.
+//! 1. [`sort`] groups the [`Job`]s' results into targets, and decides which count. It needs only their metadata files.
 //! 2. [`join`] takes the reports of one target's shards, checks them against the division, and says which of them
 //!    make up the target's report.
-//! 3. [`Summary`] adds the targets up to `run.json` and `timeline.json`.
+//! 3. [`Summary`] combines the targets into `run.json` and `timeline.json`.
 //!
-//! Whatever is wrong with the results is a *problem*: a sentence that names it, and makes its target incomplete. It is
-//! never an error, because the results of the other jobs are still wanted.
+//! Any defect in the results is a *problem*: a message that makes its target incomplete. It is never an error, because
+//! the results of the other jobs are still useful.
 
 mod compat;
 mod invocation;

@@ -1,4 +1,4 @@
-//! `shard.json` and `merged.json`: what a shard and a merged run say about themselves, beside `run.json`.
+//! `shard.json` and `merged.json`: the metadata of a shard and of a merged run, stored next to `run.json`.
 
 use std::collections::BTreeMap;
 
@@ -12,42 +12,42 @@ use crate::shard::Shard;
 /// The name of the file with a [`Record`].
 pub const SHARD_JSON: &str = "shard.json";
 
-/// The name of the file with [`MergeRecord`].
+/// The name of the file with a [`MergeRecord`].
 pub const MERGED_JSON: &str = "merged.json";
 
 /// The version of both files.
 pub const FORMAT: u32 = 1;
 
-/// A shard. It is written before the shard starts, so that a job that was killed is known, too.
+/// The content of `shard.json`. It is written before the shard starts, so that even a killed job is identified.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Record {
     /// [`FORMAT`].
     pub format: u32,
-    /// The id of its run.
+    /// The id of the shard's run.
     pub run: String,
-    /// The name of its run.
+    /// The name of the shard's run.
     pub name: String,
     /// When it started.
     pub started: GoTime,
-    /// Which one it is.
+    /// The shard's number, and the number of shards.
     pub shard: Shard,
-    /// The pipeline or workflow run of its job, if the CI system says that.
+    /// The id of the job's pipeline or workflow run, if the CI system provides one.
     pub pipeline: Option<String>,
     /// The SHA-256 of the file of durations; `None` for the built-in ones.
     pub durations: Option<String>,
-    /// Its targets, in the order of `run.json`.
+    /// The shard's targets, in the order of `run.json`.
     pub targets: Vec<TargetRecord>,
 }
 
 /// A target of a shard.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TargetRecord {
-    /// Its name.
+    /// The target's name.
     pub name: String,
-    /// Its labels, without that of the shard.
+    /// The target's labels, without the shard label.
     pub labels: BTreeMap<String, String>,
-    /// Absent until its specs are known.
+    /// How the target's specs were divided; absent until they are listed.
     pub divided: Option<DivisionRecord>,
 }
 
@@ -57,28 +57,28 @@ pub struct TargetRecord {
 pub struct DivisionRecord {
     /// The SHA-256 of the suite's binary.
     pub suite: String,
-    /// The version of its clusters; `None` if the suite needs none.
+    /// The version of the target's clusters; `None` if the suite needs no cluster.
     pub cluster_version: Option<String>,
     /// The specs of all shards.
     pub division: Division,
 }
 
-/// A run that `merge` has made.
+/// The content of `merged.json`, which marks a run that `merge` created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MergeRecord {
     /// [`FORMAT`].
     pub format: u32,
-    /// The ids of the runs that it was made of.
+    /// The ids of the runs that were merged.
     pub runs: Vec<String>,
 }
 
 /// Why the record of a shard or of a merged run cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
-    /// It is cut, or something else.
+    /// The file is truncated, or is not a record.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
-    /// It has another format.
+    /// The file has an unsupported format version.
     #[error("expected format {FORMAT}, found {0} (hint: is it from a newer version of multibeam?)")]
     Format(u32),
 }

@@ -1,4 +1,4 @@
-//! One of N parts of a run.
+//! Identifies a shard: one of N parts of a run, such as `2/4`.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// The most shards of a run: as many as a matrix of GitHub has jobs.
+/// The maximum number of shards, which equals the job limit of a GitHub Actions matrix.
 pub const MAX_SHARDS: u32 = 256;
 
 /// The earlier name of [`MAX_SHARDS`].
@@ -24,7 +24,7 @@ pub struct Shard {
     number: u32,
 }
 
-/// A text is not a shard.
+/// The error for a text that is not a valid shard.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "expected a shard such as 2/4, got {0:?} (hint: shards are counted from 1, and there are at most {MAX_SHARDS})"
@@ -32,12 +32,12 @@ pub struct Shard {
 pub struct ShardError(String);
 
 impl Shard {
-    /// All shards of a run that has this many.
+    /// All shards of a run with `count` shards.
     pub fn all(count: u32) -> impl Iterator<Item = Self> {
         (1..=count).map(move |number| Self { count, number })
     }
 
-    /// The shard that a target with these labels is, if it is one.
+    /// Reads the shard from a target's labels; `None` if the target is not sharded.
     #[must_use]
     pub fn of(labels: &BTreeMap<String, String>) -> Option<Self> {
         labels.get(LABEL)?.parse().ok()

@@ -1,4 +1,4 @@
-//! Divides made-up suites, and merges what their shards would leave.
+//! Tests that divide synthetic suites, and merge the simulated results of their shards.
 
 mod division;
 mod merge;

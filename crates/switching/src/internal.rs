@@ -9,10 +9,11 @@ use crate::perform::{failed_specs, forget_ended_run, perform_translation};
 use crate::request::Tool;
 use crate::translate::{scope_of_run, translate_hydrophone, translate_sonobuoy};
 
-/// Translates a command line and carries it out, as [`perform`](crate::perform) does.
+/// Translates a command line and executes it, as [`perform`](crate::perform) does.
 ///
 /// # Errors
-/// When it is refused or cannot be carried out, unless a command that it has called has said why.
+/// When the command line is rejected or cannot be executed. A child command that has printed its own error gives
+/// `Ok(false)` instead.
 pub async fn run_command_line(
     tool: Tool,
     args: &[String],
@@ -24,7 +25,7 @@ pub async fn run_command_line(
         Tool::Sonobuoy => {
             let working_dir = std::env::current_dir().unwrap_or_default();
             translate_sonobuoy(args, &working_dir, failed_specs, read_text).inspect_err(|_| {
-                // The script may go on, and must not take the results of the last run for those of this one.
+                // The calling script may continue, and must not mistake the previous run's results for this run's.
                 if let Some(scope) = scope_of_run(args) {
                     forget_ended_run(&scope, notices);
                 }

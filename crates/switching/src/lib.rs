@@ -1,8 +1,9 @@
-//! `multibeam sonobuoy` and `multibeam hydrophone`: the command lines of these tools, for scripts that have them.
+//! `multibeam sonobuoy` and `multibeam hydrophone`: drop-in replacements for those tools, so that existing scripts keep
+//! working.
 //!
-//! [`translate`] turns a command line into a [`Request`], and is pure. [`perform`] carries that out. For all real work
-//! it starts the `multibeam` program with a [`NativeCommand`] command line, which it also shows. It only adds what the two
-//! tools have and Multibeam has not: one current run for each cluster, and Sonobuoy's way to show results.
+//! [`translate`] turns a command line into a [`Request`], without side effects. [`perform`] executes the request,
+//! mostly by printing and running the equivalent `multibeam` command (a [`NativeCommand`]). This crate itself
+//! implements only what those commands lack: tracking one current run per cluster, and Sonobuoy's output formats.
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 

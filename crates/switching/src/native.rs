@@ -1,4 +1,4 @@
-//! A command line of Multibeam itself, into which one of Sonobuoy or Hydrophone is translated.
+//! Native `multibeam` command lines, which Sonobuoy and Hydrophone command lines are translated into.
 
 use std::fmt;
 
@@ -6,13 +6,13 @@ use multibeam_model::secrets::{REDACTED, is_secret, redact_arguments};
 use multibeam_runner::DRY_RUN_FLAGS;
 use multibeam_text::shell::quote_word;
 
-/// The variable that names the registry of the suite.
+/// The environment variable that names the registry from which the suite is pulled.
 pub(crate) const REGISTRY_ENV: &str = "MULTIBEAM_REGISTRY";
 
-/// A call of the `multibeam` program.
+/// An invocation of the `multibeam` binary.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NativeCommand {
-    /// What is added to its environment.
+    /// Additional environment variables.
     pub env: Vec<(&'static str, String)>,
     /// The command and its flags.
     pub words: Vec<String>,
@@ -53,7 +53,7 @@ impl NativeCommand {
         self.suite_args.iter().any(|arg| arg.strip_prefix("--") == Some(DRY_RUN_FLAGS[0]))
     }
 
-    /// All arguments of the program.
+    /// The complete argument list.
     #[must_use]
     pub fn args(&self) -> Vec<String> {
         let dashes = (!self.suite_args.is_empty()).then(|| "--".to_owned());
@@ -79,7 +79,7 @@ impl fmt::Display for NativeCommand {
     }
 }
 
-/// A URL for a message: without its login and its query, which may have a token.
+/// Strips a URL's credentials and query, which may contain a token, for use in messages.
 pub(crate) fn without_credentials(url: &str) -> String {
     let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
     let rest = rest.split(['?', '#']).next().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Carries out the [`Request`] that a command line of Sonobuoy or Hydrophone was translated into.
+//! Executes the [`Request`] that a Sonobuoy or Hydrophone command line was translated into.
 
 mod archive;
 mod call;
@@ -21,11 +21,11 @@ use call::{echo_and_run, print_escaped, print_verbatim};
 use current::CurrentRunLink;
 pub(crate) use current::forget_ended_run;
 
-/// Carries out a request, and gives whether it has succeeded. `version` is that of this program. Commands that it has
-/// called write to the standard streams, and are ended if the future is dropped. A run goes on then.
+/// Executes a request, and returns whether it succeeded. `version` is Multibeam's version. Child commands write to the
+/// standard streams. Dropping the future terminates them, but not a test run that has already started.
 ///
 /// # Errors
-/// When it cannot be carried out, unless a command that it has called has said why.
+/// When the request cannot be executed. A child command that has printed its own error gives `Ok(false)` instead.
 pub async fn perform(
     request: Request,
     version: &str,
@@ -48,7 +48,8 @@ pub(crate) async fn perform_translation(
     match action {
         Action::Print(text) => print_verbatim(out, &text),
         Action::Version { short } => {
-            // Scripts compare this with the version that they need.
+            // Report the Sonobuoy version whose archive layout is emulated (`LAYOUT`), because scripts check for the
+            // version that they need.
             let mut text = match (scope.tool, short) {
                 (Tool::Sonobuoy, true) => format!("{LAYOUT}+multibeam\n"),
                 (Tool::Sonobuoy, false) => {

@@ -1,11 +1,11 @@
-//! What a command line of Sonobuoy or Hydrophone asks for.
+//! The parsed form of a Sonobuoy or Hydrophone command line.
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::native::NativeCommand;
 
-/// A tool whose command line is understood.
+/// A tool whose command line Multibeam accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tool {
     /// vmware-tanzu/sonobuoy
@@ -14,14 +14,14 @@ pub enum Tool {
     Hydrophone,
 }
 
-/// A command line that was understood.
+/// A parsed command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// What to do.
+    /// The action to perform.
     pub action: Action,
     /// The cluster and the namespace that the action is for.
     pub place: CurrentRunScope,
-    /// What the user should know, such as which flags have no effect.
+    /// Notes for the user, such as which flags have no effect.
     pub notes: Vec<String>,
 }
 
@@ -29,16 +29,17 @@ pub struct Request {
 #[derive(Debug)]
 pub(crate) struct Translation {
     pub(crate) request: Request,
-    /// How [`Action::Delete`] waits until namespaces are gone.
+    /// How [`Action::Delete`] waits for the namespaces to be deleted.
     pub(crate) deletion_wait: Option<Wait>,
 }
 
-/// A cluster and a namespace. There is one current run for each, although nothing of it is in that namespace.
+/// A tool, cluster, and namespace. Each such scope has at most one current run, which commands such as
+/// `sonobuoy status` refer to. The namespace is only a key: the run creates nothing in it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CurrentRunScope {
-    /// Whose run it is.
+    /// The emulated tool.
     pub tool: Tool,
-    /// The kubeconfig, if it is not the usual one.
+    /// The kubeconfig, if it is not the default.
     pub kubeconfig: Option<String>,
     /// The context in the kubeconfig, if it is not the current one.
     pub context: Option<String>,
@@ -46,15 +47,15 @@ pub struct CurrentRunScope {
     pub namespace: String,
 }
 
-/// What to do.
+/// The action that a command line requests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "the fields are the flags of the commands")]
 pub enum Action {
     /// Print a text.
     Print(String),
-    /// Print the version of this program, and with a kubeconfig that of the cluster.
+    /// Print Multibeam's version and, with a kubeconfig, the cluster's.
     Version { short: bool },
-    /// Call a command that starts no run.
+    /// Run a `multibeam` command that does not start a test run.
     Call(NativeCommand),
     /// Start a run in the background, and make it the current one.
     Run { native: NativeCommand, wait: Option<Wait> },
@@ -70,29 +71,29 @@ pub enum Action {
     Results(ResultsQuery),
     /// End the current run and forget it. With `all`, also remove what any run has left in the cluster.
     Delete { all: bool, dry_run: bool },
-    /// Work with the images of a release; without one, of the cluster's.
+    /// Manage the images of a release, by default the cluster's release.
     Images { task: Images, release: Option<String>, dry_run: bool },
 }
 
 /// How to wait for a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// The longest time to wait. The run goes on after that.
+    /// The longest time to wait. The run continues after a timeout.
     pub limit: Duration,
-    /// Whether the run is not shown meanwhile.
+    /// Whether to hide the run's progress.
     pub is_silent: bool,
-    /// For Hydrophone: where `e2e.log` and `junit_01.xml` go. Then failed tests are a failure of the command.
+    /// For Hydrophone: the directory for `e2e.log` and `junit_01.xml`. If set, failed tests also fail the command.
     pub output_dir: Option<PathBuf>,
 }
 
-/// What to do with images.
+/// A subcommand of `sonobuoy images`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Images {
-    /// List the images. The suite is in this registry, or else in the usual one.
+    /// List the images. The suite comes from this registry, or else from the default one.
     List(Option<String>),
     /// Copy the images into the cache.
     Pull,
-    /// Copy the images to where this variable says, with this value.
+    /// Copy the images to the destination set by this environment variable and value.
     Push(&'static str, String),
     /// Copy all images directly below this registry.
     PushFlat(String),
@@ -102,7 +103,7 @@ pub enum Images {
     Delete,
 }
 
-/// What to show of an archive.
+/// The options of `sonobuoy results`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ResultsQuery {
     /// The archive, or a directory with its files.
@@ -111,7 +112,7 @@ pub struct ResultsQuery {
     pub plugin: Option<String>,
     /// The form of the output.
     pub mode: ResultsMode,
-    /// Only what is below the first item with this name.
+    /// Only the subtree of the first item with this name.
     pub node: Option<String>,
     /// Whether files are printed without their names.
     pub skip_prefix: bool,
@@ -131,7 +132,6 @@ pub enum ResultsMode {
 }
 
 impl CurrentRunScope {
-    /// Adds the flags for the cluster.
     pub(crate) fn add_cluster_flags(&self, native: &mut NativeCommand) {
         native.add_flag("kubeconfig", &self.kubeconfig);
         native.add_flag("context", &self.context);

@@ -1,6 +1,7 @@
-//! From a command line to a [`Request`](crate::Request). Files are read only by the functions that the caller passes.
+//! Translates Sonobuoy and Hydrophone command lines into a [`Request`](crate::Request). Files are read only through
+//! functions that the caller passes.
 //!
-//! Each flag is translated, has no effect and says so, or is refused by name. None is ignored.
+//! Each flag is translated, reported as having no effect, or rejected by name. None is silently ignored.
 
 mod e2e;
 mod flags;

@@ -1,4 +1,4 @@
-//! Writes an error with its causes, for people.
+//! Formats an error with its chain of causes.
 
 use std::error::Error;
 

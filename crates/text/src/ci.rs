@@ -1,6 +1,6 @@
-//! Keeps CI runners from taking printed text for commands.
+//! Escapes printed text so that CI runners do not interpret it as workflow commands.
 //!
-//! | runner | obeys | is written as |
+//! | runner | interprets | escaped as |
 //! |---|---|---|
 //! | GitHub, Gitea, Forgejo | `::error::` after only spaces | `\::error::` |
 //! | GitHub, Azure, TeamCity | `##[`, `##vso[`, `##teamcity[` anywhere | `#\u0023[` |
@@ -8,7 +8,8 @@
 //! | Buildkite | `--- `, `+++ `, `~~~ `, `^^^ ` at the start of a line | `\--- ` |
 //! | Buildkite, Jenkins | escape sequences for images, links, and notes | `\u001b]` |
 //!
-//! No line of JSON has such a start, and the codes are JSON's own. So JSON keeps its values.
+//! Escaping does not change the values in JSON: no line of JSON starts with one of these commands, and `\uXXXX` is a
+//! JSON escape.
 
 use std::borrow::Cow;
 use std::io::{self, Write};
@@ -21,7 +22,7 @@ const SECTION_COMMANDS: [&str; 4] = ["section_start", "section_end", "travis_fol
 const GROUP_PREFIXES: [&str; 4] = ["---", "+++", "~~~", "^^^"];
 const ESCAPE_SEQUENCES: [&str; 3] = ["]", "_", "[8mha:"];
 
-/// The text with nothing that a runner would obey, except for requests to hide a value. As text, these would show it.
+/// Escapes all CI commands except requests to mask a secret. An escaped mask request would print the secret.
 #[must_use]
 pub fn escape_ci_commands(text: &str) -> Cow<'_, str> {
     let lines = || text.split_inclusive(['\n', '\r']);
@@ -29,7 +30,7 @@ pub fn escape_ci_commands(text: &str) -> Cow<'_, str> {
         return escape_commands(text);
     }
     let keep_mask = |line| match Mask::in_line(line).filter(|mask| !mask.is_in_json()) {
-        // The dot stands for the command: the value does not begin a line.
+        // The temporary dot keeps the value from being treated as the start of a line.
         Some(Mask { before, command, value }) => {
             [&escape_commands(before), command, &escape_commands(&format!(".{value}"))[1..]]
                 .concat()
@@ -46,7 +47,8 @@ fn escape_commands(text: &str) -> Cow<'_, str> {
     })
 }
 
-/// Replaces one character of each CI command. `escape` also learns whether the command has to begin its line.
+/// Replaces one character of each CI command. `escape` gets the character, and whether the command works only at the
+/// start of a line.
 pub(crate) fn escape_commands_with(
     text: &str,
     escape: impl Fn(char, bool) -> String,
@@ -62,7 +64,8 @@ pub(crate) fn escape_commands_with(
     if copied == 0 { Cow::Borrowed(text) } else { Cow::Owned(out + &text[copied..]) }
 }
 
-/// For each CI command, in order: the position of an ASCII character that it needs, and whether that begins the line.
+/// For each CI command, in order: the position of the ASCII character to escape, and whether it is at the start of a
+/// line.
 pub(crate) fn escape_positions(text: &str) -> Vec<(usize, bool)> {
     let (mut positions, mut start) = (Vec::new(), 0);
     // Runners also end a line at a carriage return.
@@ -90,7 +93,8 @@ pub(crate) fn escape_positions(text: &str) -> Vec<(usize, bool)> {
     positions
 }
 
-/// The characters that take room, with their places. Some runners ignore colours, and some invisible characters.
+/// The visible characters of a line, with their byte offsets. Some runners ignore colour codes, and some ignore
+/// invisible characters.
 fn visible_chars(line: &str) -> impl Iterator<Item = (usize, char)> + Clone {
     let mut chars = line.char_indices().peekable();
     std::iter::from_fn(move || {
@@ -119,14 +123,15 @@ fn line_start_command(line: &str) -> Option<usize> {
     (is_group || is_followed_by("::", |c| c.is_ascii_alphabetic())).then_some(index)
 }
 
-/// Where the `#` is, if the text begins with one, a name, and `[`.
+/// Given the text after a `#`, returns the position of the second `#` if the two start a command such as `##[` or
+/// `##vso[`.
 fn second_hash(text: &str) -> Option<usize> {
     let mut chars = visible_chars(text);
     let (index, _) = chars.next().filter(|(_, c)| *c == '#')?;
     chars.find(|(_, c)| !c.is_ascii_alphabetic()).filter(|(_, c)| *c == '[').map(|_| index)
 }
 
-/// Passes on what is written [as text](as_text). The start of a line waits for its end, or for a flush.
+/// A writer that applies [`escape_ci_commands`]. An incomplete line is buffered until its end or a flush.
 #[derive(Debug)]
 pub struct CiEscapingWriter<W: Write> {
     out: W,
@@ -167,7 +172,7 @@ impl<W: Write> Write for CiEscapingWriter<W> {
 
 impl<W: Write> Drop for CiEscapingWriter<W> {
     fn drop(&mut self) {
-        // Whoever wants to know of an error has flushed.
+        // Callers that need the error must flush first.
         let _ = self.write_buffer();
     }
 }

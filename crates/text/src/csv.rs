@@ -1,9 +1,9 @@
-//! Lines of CSV whose cells a spreadsheet does not run as formulas.
+//! Writes CSV records, escaping cells that a spreadsheet would otherwise run as formulas.
 
-/// What spreadsheets take for "this is text" at the start of a cell.
+/// The prefix that makes spreadsheets treat a cell as text.
 pub const TEXT_MARK: char = '\'';
 
-/// What a formula begins with, also in the wide forms that spreadsheets for East Asia accept.
+/// The characters that start a formula, including the full-width forms that East Asian spreadsheets accept.
 const FORMULA_PREFIXES: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
 /// Whether [`line()`] puts the [`TEXT_MARK`] before a cell. Numbers stay numbers.
@@ -14,12 +14,13 @@ pub fn needs_mark(cell: &str) -> bool {
         || cell.trim_start().starts_with(FORMULA_PREFIXES) && !is_number()
 }
 
-/// A line of a CSV file, with its end.
+/// Formats a CSV record, with its newline.
 pub fn line(cells: impl IntoIterator<Item = impl AsRef<str>>) -> String {
     let mut out = String::new();
     for (index, cell) in cells.into_iter().enumerate() {
         let cell = cell.as_ref();
-        // In many countries, spreadsheets split lines at semicolons.
+        // In many locales, spreadsheets split lines at semicolons. Quote the cell if such a split would expose a
+        // formula.
         let quoted = cell.contains(['"', ',', '\n', '\r'])
             || cell.split([';', '\t']).skip(1).any(needs_mark);
         out.extend((index > 0).then_some(','));

@@ -1,5 +1,5 @@
-//! Writes our own findings as JUnit, which GitLab, Jenkins, and others show. The report of a suite is not written
-//! here: it must be byte for byte what Ginkgo writes.
+//! Writes Multibeam's own findings as JUnit XML, for GitLab, Jenkins, and others. A suite's report is not written here,
+//! because it must match Ginkgo's byte for byte.
 
 use std::io;
 
@@ -23,7 +23,7 @@ pub struct Suite {
 /// A `<testcase>`. Texts that are empty are left out.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Case {
-    /// What CI systems group it by.
+    /// The name by which CI systems group cases.
     pub classname: String,
     /// Its name.
     pub name: String,
@@ -53,12 +53,12 @@ pub enum Outcome {
 
 type Xml = Writer<Vec<u8>>;
 
-/// A whole file. Characters that XML does not have are written as their code.
+/// Renders a JUnit file. Characters that XML forbids are written as escape codes.
 #[must_use]
 pub fn write(suites: &[Suite]) -> String {
     let mut xml = Writer::new_with_indent(Vec::new(), b' ', 2);
     write_document(&mut xml, suites).expect("writing to memory does not fail");
-    // The file may be printed in a CI job. References keep its values.
+    // The file may be printed in a CI job. Escape CI commands as character references, which preserve the values.
     let text = String::from_utf8_lossy(xml.get_ref());
     ci::escape_commands_with(&text, |c, _| format!("&#{};", u32::from(c))).into_owned() + "\n"
 }

@@ -1,15 +1,15 @@
-//! Writes text for people and their tools. What a suite, a cluster, or a file says stays text everywhere.
+//! Formats and escapes text, so that untrusted output from a suite, cluster, or file is never interpreted as a command.
 //!
 //! | part | for |
 //! |---|---|
-//! | [`sanitize_line`], [`visible`], [`escaped`], [`without_colours`] | others' text in a terminal or on a page |
+//! | [`sanitize_line`], [`visible`], [`escaped`], [`without_colours`] | untrusted text in a terminal or in HTML |
 //! | [`width`], [`fit`], [`pad`], [`shorten`], [`cut`] | measuring and shortening |
 //! | [`count`], [`plural`], [`list`], [`size`] | numbers and lists in sentences |
 //! | [`with_causes`] | an error in one line |
 //! | [`Table`] | aligned columns |
-//! | [`junit`] | our own findings, for CI systems |
-//! | [`ci`] | lines that a CI runner does not take for commands |
-//! | [`csv`] | cells that a spreadsheet does not take for formulas |
+//! | [`junit`] | Multibeam's own findings, for CI systems |
+//! | [`ci`] | escaping the workflow commands of CI runners |
+//! | [`csv`] | escaping spreadsheet formulas |
 //! | [`shell`] | commands to paste |
 //! | [`release`] | release numbers of Kubernetes |
 //!

@@ -1,20 +1,20 @@
-//! The lines with which a program asks a CI runner to hide a value in its log.
+//! Parses the workflow commands that ask a CI runner to mask a secret in its log.
 
 const AZURE_SET_SECRET: &str = "##vso[task.setsecret]";
 
 /// Sets a variable, and also hides its value if it has the property `issecret`.
 const AZURE_VARIABLE: &str = "##vso[task.setvariable ";
 
-/// The most bytes of the properties of that command.
+/// The size limit for the properties of [`AZURE_VARIABLE`].
 const MAX_PROPERTY_BYTES: usize = 1024;
 
 /// The commands that only hide what follows them. GitHub has two forms.
 const MASK_COMMANDS: [&str; 3] = ["::add-mask::", "##[add-mask]", AZURE_SET_SECRET];
 
-/// A request to hide the rest of its line.
+/// A request to mask the rest of a line.
 pub(crate) struct Mask<'a> {
     pub(crate) before: &'a str,
-    /// A command for the same runner that does nothing else.
+    /// The masking command to print. Azure's `setvariable` is replaced with `setsecret`, which has no other effect.
     pub(crate) command: &'static str,
     pub(crate) value: &'a str,
 }
@@ -40,7 +40,7 @@ impl<'a> Mask<'a> {
     }
 }
 
-/// Runners ignore the case of commands.
+/// Strips a leading `command`, ignoring case as runners do.
 fn strip_command<'a>(text: &'a str, command: &str) -> Option<&'a str> {
     let (start, rest) = text.split_at_checked(command.len())?;
     start.eq_ignore_ascii_case(command).then_some(rest)
@@ -53,7 +53,7 @@ fn secret_variable(text: &str) -> Option<&str> {
     rest[..end].split(';').any(is_secret).then(|| &rest[end + 1..])
 }
 
-/// The values that a text asks to hide: each as it is written, and each of the lines that its escapes stand for.
+/// The values that a text asks to mask: each as written, and each of its lines after unescaping.
 pub fn masked_values(text: &str) -> Vec<String> {
     let mut values = Vec::new();
     for Mask { value, .. } in text.split(['\n', '\r']).filter_map(Mask::in_line) {

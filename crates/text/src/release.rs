@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use serde::{Serialize, Serializer};
 
-/// A minor release of Kubernetes, such as v1.36. Certificates are for these, whatever the patch release.
+/// A minor release of Kubernetes, such as v1.36. Certification applies to a minor release, regardless of the patch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Minor {
     /// Always 1 so far.
@@ -40,8 +40,8 @@ impl Minor {
         (digits.len() == 2).then(|| parse_digits(digits))?.map(|minor| Self::new(1, minor))
     }
 
-    /// Reads the release and the product from a path in the repository, as the bot does. The release is
-    /// `v1.` and two digits at the end of a directory's name. The product is all directories between that
+    /// Parses the release and the product from a path in the CNCF's conformance repository, as its bot does. The
+    /// release is `v1.` and two digits at the end of a directory's name. The product is all directories between that
     /// and the file.
     #[must_use]
     pub fn of_path(path: &str) -> Option<(Self, &str)> {
@@ -53,7 +53,7 @@ impl Minor {
         })
     }
 
-    /// The release `count` minors before this one; 0 is the first.
+    /// The release `count` minor versions earlier, saturating at minor version 0.
     #[must_use]
     pub const fn back(self, count: u16) -> Self {
         Self { major: self.major, minor: self.minor.saturating_sub(count) }
@@ -134,10 +134,10 @@ impl FromStr for Release {
     }
 }
 
-/// A release as its images are tagged: v1.36.5, or v1.37.0-rc.1. The newest is the greatest.
+/// A release as its images are tagged: v1.36.5, or v1.37.0-rc.1. Newer tags compare as greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Tag {
-    /// Its numbers, always with the patch release.
+    /// The version numbers, always including the patch.
     pub release: Release,
     stage: Stage,
 }
@@ -151,13 +151,13 @@ enum Stage {
 }
 
 impl Tag {
-    /// Reads exactly a tag, without anything behind it.
+    /// Parses a tag that has no vendor or build suffix.
     #[must_use]
     pub fn exact(text: &str) -> Option<Self> {
         Self::parse_prefix(text).filter(|tag| tag.to_string() == text)
     }
 
-    /// Whether the tag is no alpha, beta, or release candidate.
+    /// Whether this is a final release, rather than an alpha, beta, or release candidate.
     #[must_use]
     pub fn is_final(self) -> bool {
         self.stage == Stage::Final
@@ -197,9 +197,8 @@ impl fmt::Display for Tag {
     }
 }
 
-/// Which release of Kubernetes a version is made of. Vendors add their own suffixes, as in
-/// `v1.33.4-gke.1234000` and `v1.33.4+k3s1`: that is v1.33.4. The project's own pre-releases, such as
-/// v1.37.0-rc.1, are releases.
+/// The upstream Kubernetes release that a version is based on. Vendor suffixes are dropped: `v1.33.4-gke.1234000` and
+/// `v1.33.4+k3s1` both give v1.33.4. Upstream pre-releases, such as v1.37.0-rc.1, are kept.
 #[must_use]
 pub fn release_of(git_version: &str) -> Option<String> {
     Tag::parse_prefix(git_version.trim()).map(|release| release.to_string())

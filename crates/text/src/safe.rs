@@ -1,9 +1,8 @@
-//! Others' text, without anything that a terminal would obey or that could mislead a reader.
+//! Escapes untrusted text, so that it cannot control a terminal or mislead a reader.
 
 use std::borrow::Cow;
 
-/// Whether a character is not shown as it is: control characters, marks that change the direction of the text around
-/// them, separators that break lines, and invisible ones.
+/// Whether a character needs escaping: a control character, bidirectional mark, line separator, or invisible character.
 #[must_use]
 pub fn is_unsafe(c: char) -> bool {
     c.is_control()
@@ -13,7 +12,7 @@ pub fn is_unsafe(c: char) -> bool {
             | '\u{fff9}'..='\u{fffb}' | '\u{fffe}'..='\u{ffff}' | '\u{e0000}'..='\u{e0fff}')
 }
 
-/// Writes each unsafe character as `substitute` says, or else as its code.
+/// Replaces each unsafe character with its `substitute`, or else with its Unicode escape.
 fn replace(text: &str, substitute: impl Fn(char) -> Option<&'static str>) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
@@ -46,7 +45,7 @@ pub fn sanitize_lines(text: &str) -> String {
     text.split('\n').map(sanitize_line).collect::<Vec<_>>().join("\n")
 }
 
-/// The text on one line, with nothing lost: `\n`, `\r`, `\t`, `\0`, and codes for the other unsafe characters.
+/// Escapes text losslessly onto one line, with `\n`, `\r`, `\t`, `\0`, and Unicode escapes for other unsafe characters.
 #[must_use]
 pub fn escaped(text: &str) -> String {
     replace(text, |c| match c {
@@ -58,8 +57,8 @@ pub fn escaped(text: &str) -> String {
     })
 }
 
-/// The text for HTML or XML, whose writers escape the rest. Line breaks and tabs are kept, and other unsafe characters
-/// are written as their code.
+/// Replaces unsafe characters with Unicode escapes for use in HTML or XML, keeping line breaks and tabs. This does not
+/// escape markup such as `<`: the caller must do that.
 #[must_use]
 pub fn visible(text: &str) -> Cow<'_, str> {
     let kept = |c| match c {

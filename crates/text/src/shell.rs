@@ -1,10 +1,10 @@
-//! Commands that users can paste into a shell.
+//! Quotes the arguments of printed commands, so that users can paste them into a shell.
 
 use crate::ci;
 pub use crate::compat::shell_names::*;
 
-/// A word as a shell reads it. What a CI runner would take for a command is split by quotes, so that the word can be
-/// [printed](ci::as_text) unchanged.
+/// Quotes text as one shell word. Any CI workflow command in the text is split with `''`, so that
+/// [`ci::escape_ci_commands`] leaves the word unchanged.
 #[must_use]
 pub fn quote_word(text: &str) -> String {
     // Only zero bytes cannot be quoted, and no argument can contain them.
@@ -19,14 +19,14 @@ pub fn quote_word(text: &str) -> String {
     out + &quote(&text[copied..])
 }
 
-/// A flag, or a command that ends with one, and its value. A value that begins with a dash follows after `=`: as a
-/// word of its own it would be taken for a flag.
+/// Appends a quoted value to a flag, or to a command that ends with a flag. A value that starts with a dash is joined
+/// with `=`, so that it is not parsed as a flag.
 #[must_use]
 pub fn with_value(flag: &str, value: &str) -> String {
     format!("{flag}{}{}", if value.starts_with('-') { '=' } else { ' ' }, quote_word(value))
 }
 
-/// An argument without a flag, for the end of a command. One that begins with a dash follows after `--`.
+/// Quotes a command's last positional argument. If it starts with a dash, `--` precedes it.
 #[must_use]
 pub fn operand(text: &str) -> String {
     format!("{}{}", if text.starts_with('-') { "-- " } else { "" }, quote_word(text))

@@ -3,7 +3,7 @@
 use crate::safe::sanitize_line;
 use crate::width;
 
-/// The head of a column. One that is made from a text is flushed right if all of its values are numbers.
+/// A column's title and alignment. A column converted from a string is right-aligned if all of its values are numbers.
 #[derive(Clone, Debug)]
 pub struct Column {
     title: String,
@@ -11,7 +11,7 @@ pub struct Column {
     min_width: usize,
 }
 
-/// A table. Titles and cells are [cleaned](clean), and columns are two spaces apart.
+/// A table whose columns are two spaces apart. Control characters in titles and cells are escaped.
 #[derive(Clone, Debug)]
 pub struct Table {
     columns: Vec<Column>,
@@ -21,13 +21,13 @@ pub struct Table {
 // === impl Column ===
 
 impl Column {
-    /// A column that is flushed left.
+    /// A left-aligned column.
     #[must_use]
     pub fn left(title: &str) -> Self {
         Self { align_right: Some(false), ..title.into() }
     }
 
-    /// A column that is flushed right.
+    /// A right-aligned column.
     #[must_use]
     pub fn right(title: &str) -> Self {
         Self { align_right: Some(true), ..title.into() }
@@ -62,8 +62,8 @@ impl Table {
         self.rows.push(row);
     }
 
-    /// The head and the rows, for callers that colour single cells. Each cell has the spaces around it, so the cells
-    /// of a row make its line.
+    /// The header and rows as padded cells, for callers that colour single cells. Concatenating a row's cells gives its
+    /// line.
     #[must_use]
     pub fn cells(&self) -> Vec<Vec<String>> {
         let mut out = vec![Vec::new(); self.rows.len() + 1];
@@ -83,7 +83,7 @@ impl Table {
         out
     }
 
-    /// The head and the rows as lines, without spaces at their ends.
+    /// The header and rows as lines, without trailing spaces.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {
         self.cells().iter().map(|row| row.concat().trim_end().to_owned()).collect()

@@ -1,13 +1,13 @@
-//! The version of a cluster.
+//! The Kubernetes version of a cluster, including version emulation.
 
 use std::fmt;
 
 use crate::release::{Minor, Release, Tag, release_of};
 
-/// What separates the emulated release in the text of a version.
+/// Precedes the emulated release in the text form of a version.
 const EMULATION_SEPARATOR: &str = "+emulating.";
 
-/// What an API server says about itself: its release and patch, its vendor's build, and the release that it emulates.
+/// The version that an API server reports: its release and patch, its vendor's build, and the release that it emulates.
 ///
 /// As text, it is the server's `gitVersion`, such as `v1.37.3-gke.1000`. With emulation, `+emulating.v1.36` follows.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -17,7 +17,8 @@ pub struct ClusterVersion {
 }
 
 impl ClusterVersion {
-    /// The version of a server. One that emulates nothing may name its own release as the emulated one.
+    /// Creates a version. `emulated` is ignored unless it is older than `git_version`, because a server without
+    /// emulation may report its own release as the emulated one.
     #[must_use]
     pub fn new(git_version: &str, emulated: Option<Minor>) -> Self {
         let emulated = emulated
@@ -58,7 +59,7 @@ impl ClusterVersion {
         Tag::exact(&release_of(&self.git_version)?).filter(|_| self.emulated.is_none())
     }
 
-    /// The release of a suite that fits, for when no registry can be asked for the newest patch.
+    /// A matching suite release, for when no registry can be queried for the newest patch.
     #[must_use]
     pub fn suite_release(&self) -> Option<String> {
         let first_patch = |minor| Release { minor, patch: Some(0) }.to_string();

@@ -4,26 +4,26 @@ use std::borrow::Cow;
 
 use unicode_width::UnicodeWidthChar as _;
 
-/// The width of a character, at least as wide as any terminal shows it. (Terminals disagree about characters
-/// that are joined to one picture, so all parts are counted.)
+/// An upper bound for a character's width in a terminal. Terminals disagree about joined emoji sequences, so every part
+/// is counted.
 pub(crate) fn char_width(c: char) -> usize {
     match c {
-        // It makes the character before it wide.
+        // This variation selector makes the preceding character wide.
         '\u{fe0f}' => 1,
         c => c.width().unwrap_or(0),
     }
 }
 
-/// The width of cleaned text.
+/// The display width of escaped text, in columns.
 #[must_use]
 pub fn width(text: &str) -> usize {
     text.chars().map(char_width).sum()
 }
 
-/// Cleaned text cut to at most `max_width` columns; `…` replaces the rest.
+/// Truncates escaped text to `max_width` columns, ending in `…` if it was cut.
 #[must_use]
 pub fn fit(text: &str, max_width: usize) -> String {
-    // Also limit marks without a width: a letter may have thousands of them.
+    // Also limit zero-width combining marks: a letter may have thousands of them.
     let max_chars = max_width.saturating_mul(8);
     if text.len() <= max_width && text.is_ascii()
         || text.chars().nth(max_chars).is_none() && width(text) <= max_width
@@ -45,7 +45,7 @@ pub fn fit(text: &str, max_width: usize) -> String {
     out
 }
 
-/// Like [`fit`], but cuts the middle: the ends of a spec's name say most.
+/// Like [`fit`], but cuts the middle, because the ends of a spec's name are the most informative.
 #[must_use]
 pub fn fit_middle(text: &str, max_width: usize) -> String {
     const MIN_WIDTH: usize = 16;
@@ -63,12 +63,12 @@ pub fn fit_middle(text: &str, max_width: usize) -> String {
         remaining -= columns;
         start = index;
     }
-    // A mark without its letter would join the character before it.
+    // A combining mark without its letter would attach to the ellipsis.
     let tail = text[start..].trim_start_matches(|c| char_width(c) == 0);
     format!("{}{tail}", fit(text, head))
 }
 
-/// Cleaned text in exactly `target_width` columns, cut or filled up with spaces.
+/// Truncates or pads escaped text to exactly `target_width` columns.
 #[must_use]
 pub fn pad(text: &str, target_width: usize) -> String {
     let mut out = fit(text, target_width);

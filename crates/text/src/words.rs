@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-/// `1 spec`, `2 specs`, `2 processes`.
+/// A number with its noun: `1 spec`, `2 specs`, `2 processes`.
 #[must_use]
 pub fn count(number: usize, noun: &str) -> String {
     let suffix = if noun.ends_with("ss") { "es" } else { "s" };
@@ -15,7 +15,7 @@ pub fn plural<'a>(number: usize, singular: &'a str, plural_form: &'a str) -> &'a
     if number == 1 { singular } else { plural_form }
 }
 
-/// `a`, `a and b`, `a, b, and c`.
+/// Joins words into an English list: `a`, `a and b`, `a, b, and c`.
 #[must_use]
 pub fn list(words: &[impl Display]) -> String {
     match words {
@@ -29,7 +29,7 @@ pub fn list(words: &[impl Display]) -> String {
     }
 }
 
-/// `950 bytes`, `12 kB`, `3.4 MB`, `1.2 GB`.
+/// Formats a size: `950 bytes`, `12 kB`, `3.4 MB`, `1.2 GB`.
 #[must_use]
 pub fn size(bytes: u64) -> String {
     let tenths = |unit: u64, name| format!("{}.{} {name}", bytes / unit, bytes / (unit / 10) % 10);

@@ -73,7 +73,7 @@ fn parse_time(tag: u8, text: &str) -> Option<Timestamp> {
     civil.to_zoned(TimeZone::UTC).ok().map(|zoned| zoned.timestamp())
 }
 
-/// The content of the element at the start of `data`, if it has this tag, and what follows it.
+/// Reads the DER element at the start of `data`, if it has this tag. Returns its content and the remaining bytes.
 fn read_element(data: &[u8], tag: u8) -> Option<(&[u8], &[u8])> {
     if *data.first()? != tag {
         return None;

@@ -1,5 +1,5 @@
-//! Which certificates of servers are trusted, by the rules of Go programs such as kubectl and docker. What works
-//! with those has to work here: above all a self-signed certificate that may also sign others.
+//! Verifies TLS server certificates by the rules of Go programs such as kubectl and Docker. Certificates that they
+//! accept must work here too, notably a self-signed CA certificate used as the server's own.
 
 mod certificate;
 mod compat;

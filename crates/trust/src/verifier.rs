@@ -1,4 +1,4 @@
-//! The check of a server's certificate.
+//! A rustls server certificate verifier that follows Go's rules.
 
 use std::sync::Arc;
 
@@ -17,7 +17,7 @@ use crate::certificate;
 #[derive(Debug)]
 pub struct TrustListVerifier {
     trusted: Vec<CertificateDer<'static>>,
-    /// None: none of them can sign others.
+    /// `None` if no trusted certificate is usable as a root.
     chain_verifier: Option<Arc<WebPkiServerVerifier>>,
     provider: Arc<CryptoProvider>,
 }
@@ -26,7 +26,7 @@ impl TrustListVerifier {
     /// A verifier that trusts these certificates. Those that cannot be read are ignored.
     ///
     /// # Errors
-    /// When rustls cannot make a verifier of them.
+    /// If rustls cannot build a verifier from the certificates.
     pub fn new(
         trusted: Vec<CertificateDer<'static>>,
         provider: &Arc<CryptoProvider>,
@@ -52,8 +52,8 @@ impl ServerCertVerifier for TrustListVerifier {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        // A self-signed certificate is its own authority. WebPKI refuses it if it may sign others; Go
-        // programs check only its name and its validity.
+        // WebPKI rejects a CA certificate as a server's own, even a trusted self-signed one. Go checks only its name
+        // and validity period.
         if self.trusted.contains(server_cert) {
             client::verify_server_name(&ParsedCertificate::try_from(server_cert)?, name)?;
             return match certificate::validity(server_cert) {

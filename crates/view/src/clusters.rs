@@ -1,15 +1,14 @@
-//! The clusters in the summary of a run.
+//! The per-cluster results in the summary of a run.
 
 use multibeam_runner::page::ClusterBreakdown;
 use multibeam_text::{Column, Table, fit, sanitize_line};
 
 use crate::style::{Line, Role};
 
-/// Most columns of a name, and of a state.
 const MAX_NAME_WIDTH: usize = 40;
 const MAX_STATE_WIDTH: usize = 100;
 
-/// The clusters on which failures concentrate.
+/// Lines that name the clusters on which failures concentrate.
 pub(crate) fn finding_lines(targets: &[ClusterBreakdown]) -> Vec<Line> {
     let mut lines = Vec::new();
     for target in targets {
@@ -21,7 +20,7 @@ pub(crate) fn finding_lines(targets: &[ClusterBreakdown]) -> Vec<Line> {
     lines
 }
 
-/// A row for each cluster of each target that has several.
+/// A table with one row per cluster, for the targets that have several clusters.
 pub(crate) fn table(targets: &[ClusterBreakdown]) -> Vec<Line> {
     if targets.is_empty() {
         return Vec::new();

@@ -28,7 +28,7 @@ pub fn summary(status: &RunStatus, results: Option<&str>, style: Style) -> Strin
     full_summary(status, &RunFailureDetails::default(), results, style)
 }
 
-/// The [`summary`], with what the run's reports say about its failures.
+/// Like [`summary`], but adds the failure details from the run's reports.
 #[must_use]
 pub fn full_summary(
     status: &RunStatus,
@@ -39,12 +39,12 @@ pub fn full_summary(
     render_summary(&live_summary(status), details, &HtmlReport::default(), results, style)
 }
 
-/// Why specs were not run.
+/// Appends lines that explain why specs were not run.
 pub fn causes(status: &RunStatus, lines: &mut Vec<Line>) {
     lines.extend(cause_lines(&live_summary(status)));
 }
 
-/// The warnings of the run, and workers that were refused.
+/// Appends lines for the run's warnings and for rejected workers.
 pub fn warnings(status: &RunStatus, lines: &mut Vec<Line>) {
     lines.extend(warning_lines(&live_summary(status)));
 }
@@ -75,7 +75,7 @@ pub fn state(status: &RunStatus, index: usize) -> (Role, String) {
     target::state_label(&live_summary(status), index)
 }
 
-/// How long a target took, or still takes.
+/// A target's duration, or its remaining time if it is still running.
 pub fn time(status: &RunStatus, index: usize, now: Timestamp, with_words: bool) -> String {
     target::time_text(&live_summary(status), index, now, with_words)
 }
@@ -86,7 +86,7 @@ impl JobView<'_> {
         job_summary_markdown(self.run, &self.summary_with_conclusion(), self.reported)
     }
 
-    /// Commands that make GitHub show errors beside the run of the workflow.
+    /// Workflow commands that make GitHub Actions show the errors as annotations.
     pub fn annotations(&self) -> String {
         job_annotations(self.run, &self.summary_with_conclusion(), self.reported)
     }

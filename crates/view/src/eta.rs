@@ -1,9 +1,8 @@
-//! How long a target still takes.
+//! Estimates the remaining time of targets.
 //!
-//! The coordinator makes new forecasts during a run
-//! ([`EventKind::Outlook`](multibeam_model::event::What::Outlook)). Between two of them, the time is counted down.
-//! Before the first one, the plan is used. Where most durations are guesses, any spec may be the
-//! long one. Then only a lower bound is shown, from the specs that have ended.
+//! The coordinator sends updated forecasts (`outlook`) during a run. Between two forecasts, the time is counted down.
+//! Before the first forecast, the initial plan is used. If most spec durations are guesses, any spec may turn out to be
+//! slow, so only a lower bound is shown, based on the finished specs.
 
 use std::time::Duration;
 
@@ -14,20 +13,20 @@ use multibeam_pages::short_duration;
 
 use crate::time::between;
 
-/// The time of parallel specs is shown as a range from the first to the second of these factors, while it is uncertain.
+/// The low and high factors that turn the uncertain part of an estimate into a range.
 const RANGE_FACTORS: [f64; 2] = [0.68, 1.3];
 
-/// A parallel spec may end earlier or later than expected by this part of the time that it has run.
+/// A parallel spec may finish earlier or later than expected by this fraction of its elapsed time.
 const ELAPSED_TIME_ERROR: f64 = 0.25;
 
-/// A narrower range is shown as one time.
+/// A range that is narrower than this is shown as a single duration.
 const MIN_RANGE: Duration = Duration::from_secs(10);
 
-/// Specs are on time if their durations add up to this part of what was expected.
+/// Specs are on time if the ratio of their actual to their expected total duration is in this range.
 const ON_TIME_RATIO: std::ops::Range<f64> = 0.9..1.1;
 
-/// The time that some targets still take, such as `about 4m10s`, `3m00s to 5m45s`, `up to 50s`,
-/// `at least 2m00s`, or `unknown time`. `None` before they begin, and when their last spec has ended.
+/// The remaining time of `targets`, such as `about 4m10s`, `3m00s to 5m45s`, `up to 50s`, `at least 2m00s`, or
+/// `unknown time`. `None` before they start, and after their last spec has finished.
 #[doc(hidden)]
 #[must_use]
 pub fn time_left_text(
@@ -69,14 +68,15 @@ pub fn time_left_text(
     })
 }
 
-/// How long the oldest parallel spec of a target has run. The load of a cluster changes the whole
-/// length of a spec, so that its end stays uncertain when little is left.
+/// The elapsed time of a target's oldest running parallel spec. Cluster load stretches a spec's whole duration, so its
+/// end stays uncertain even when it is nearly done.
 fn longest_running(status: &RunStatus, index: usize, now: Timestamp) -> Duration {
     let parallel = sessions(status, index).filter(|session| session.phase != Phase::Serial);
     let running = parallel.flat_map(|session| &session.running);
     running.map(|spec| between(spec.since, now)).max().unwrap_or_default()
 }
 
+/// The target's sessions. A session is one Ginkgo run on one cluster.
 fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionStatus> {
     status.sessions.values().filter(move |session| session.target.0 as usize == target)
 }
@@ -91,7 +91,7 @@ fn has_guessed_durations(target: &TargetStatus) -> bool {
     target.prepared && target.planned.map_or(target.expected.is_zero(), |plan| plan.is_guess())
 }
 
-/// What the specs of a target that wait for a process take at least, by those that have ended.
+/// A lower bound for the remaining time, based on the finished specs. `None` unless specs are waiting for a process.
 fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Duration> {
     let target = &status.targets[index];
     let running: usize = sessions(status, index).map(|session| session.running.len()).sum();
@@ -100,8 +100,9 @@ fn lower_bound(status: &RunStatus, index: usize, now: Timestamp) -> Option<Durat
     Some(outlook.left.mul_f64(RANGE_FACTORS[0]).saturating_sub(between(outlook.at, now)))
 }
 
-/// The part of the time left that depends on how busy the clusters are: that of the parallel specs, unless half of the
-/// specs have ended on time. While serial specs run beside parallel ones, either may be last, and they may share a host.
+/// The part of `time_left` that depends on cluster load. This is normally the time of the parallel specs, but zero once
+/// half of all specs have finished on time. While serial and parallel specs run concurrently, all of `time_left` is
+/// uncertain: either kind may finish last, and they may share a host.
 fn uncertain_part(status: &RunStatus, index: usize, time_left: Duration) -> Duration {
     let has_phase = |phase: Phase| sessions(status, index).any(|session| session.phase == phase);
     if has_phase(Phase::Serial) && has_phase(Phase::Parallel) {
@@ -115,7 +116,7 @@ fn uncertain_part(status: &RunStatus, index: usize, time_left: Duration) -> Dura
     time_left.saturating_sub(target.left.serial.div_f64(target.clusters.len().max(1) as f64))
 }
 
-/// How long the target still takes; `None` when nothing is known.
+/// The remaining time of a target, or `None` if it is unknown.
 pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Duration> {
     let target = status.targets.get(target)?;
     if is_finished(target) {
@@ -128,12 +129,12 @@ pub fn remaining(status: &RunStatus, target: usize, now: Timestamp) -> Option<Du
         return Some(outlook.left.saturating_sub(between(outlook.at, now)));
     }
     let planned = target.planned.map_or(target.expected, |planned| planned.expected);
-    // Nothing is known when the plan is overdue.
+    // There is no estimate once the planned time has passed.
     let left = planned.saturating_sub(between(target.prepared_at, now));
     Some(left).filter(|left| target.prepared && !left.is_zero())
 }
 
-/// How long the run still takes: as long as its slowest target.
+/// The remaining time of the run, which is that of its slowest target.
 pub fn of_run(status: &RunStatus, now: Timestamp) -> Option<Duration> {
     let targets = 0..status.targets.len();
     let per_target = targets.map(|target| remaining(status, target, now));

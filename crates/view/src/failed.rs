@@ -14,31 +14,31 @@ use super::failures::{FailingSpec, failures_by_spec};
 pub use crate::compat::failed_names::*;
 use crate::style::{Line, Role};
 
-/// More failures than this are left to the reports.
+/// The maximum number of failures in the summary. The reports list all of them.
 pub(super) const MAX_FAILURES: usize = 40;
 
-/// More causes than this are left to the page.
+/// The maximum number of failure causes in the summary. The HTML report lists all of them.
 pub(super) const MAX_CAUSES: usize = 10;
 
-/// How many failures are shown in full. Of the others there is only the beginning.
+/// How many failures are shown in full. Later ones get a shorter message.
 const MAX_FULL_FAILURES: usize = 10;
 
 /// With more failures than this, only the command that runs all of them again is shown.
 const MAX_RERUN_COMMANDS: usize = 5;
 
-/// Lines of a failure's message. This is enough for an expectation with a few words before it.
+/// The line limit for a failure message. This fits a Gomega assertion with a short description before it.
 pub(super) const MESSAGE_LINES: usize = 14;
 
 /// Lines of the message of a failure that is not shown in full.
 const SHORT_MESSAGE_LINES: usize = 3;
 
-/// Most columns of a line of a message. What it was expected to be may follow a long value.
+/// The width limit for a message line. It is generous, because the expected value may follow a long actual one.
 const MAX_COLUMNS: usize = 400;
 
-/// What is known of a run's failures besides its status.
+/// Details of a run's failures that come from its reports rather than its status.
 #[derive(Clone, Debug, Default)]
 pub struct RunFailureDetails {
-    /// The causes that are known.
+    /// The identified causes.
     pub causes: Vec<KnownCause>,
     /// Why each spec failed, by the index of the target and the text of the spec.
     pub reasons: BTreeMap<(usize, String), Reason>,
@@ -46,7 +46,7 @@ pub struct RunFailureDetails {
     pub again: String,
     /// The command that prints the logs of the failed specs; empty if there is none.
     pub logs: String,
-    /// The file that shows all of this with the details; empty if there is none.
+    /// The path of the HTML report; empty if there is none.
     pub page: String,
 }
 
@@ -70,7 +70,7 @@ impl RunFailureDetails {
     }
 }
 
-/// The title of a cause with its nodes and its number of specs, and the lines below that.
+/// A cause's title with its nodes and spec count, and its detail lines: evidence and advice.
 pub(super) fn describe_cause(cause: &KnownCause) -> (String, Vec<String>) {
     let nodes =
         Vec::from_iter(cause.nodes.iter().filter(|node| !cause.title.contains(*node)).take(5));
@@ -79,7 +79,7 @@ pub(super) fn describe_cause(cause: &KnownCause) -> (String, Vec<String>) {
     (title, cause.proof.iter().take(1).chain([&cause.advice]).cloned().collect())
 }
 
-/// The known causes, each with its proof and what to do.
+/// The known causes, each with its evidence and advice.
 pub(super) fn known_cause_lines(details: &RunFailureDetails) -> Vec<Line> {
     let mut lines = Vec::new();
     for (title, body) in details.causes.iter().take(MAX_CAUSES).map(describe_cause) {
@@ -102,7 +102,7 @@ fn push_cancelled_count(summary: &Summary<'_>, lines: &mut Vec<Line>) {
     }
 }
 
-/// The failures by spec, with their reasons.
+/// Appends the failures, grouped by spec, with their messages and rerun commands.
 pub(super) fn push_failures(
     summary: &Summary<'_>,
     details: &RunFailureDetails,
@@ -181,7 +181,7 @@ fn push_failing_targets(summary: &Summary<'_>, entry: &FailingSpec<'_>, lines: &
     lines.push(Line::of(Role::Accent, &text));
 }
 
-/// The message, and the place in the source.
+/// Adds a failure's message and source location.
 fn push_reason(
     entry: &FailingSpec<'_>,
     details: &RunFailureDetails,
@@ -201,8 +201,8 @@ fn push_reason(
     }
 }
 
-/// The lines of a message that are not empty. If there are more than `max_lines`, the middle is left out: an
-/// expectation begins with what was found, which may be long, and ends with what was expected.
+/// The non-empty lines of a message. Beyond `max_lines`, the middle is omitted: an assertion starts with the actual
+/// value, which may be long, and ends with the expected one.
 pub(super) fn message_excerpt(message: &str, max_lines: usize) -> Vec<String> {
     let message = without_colours(message);
     let lines = message.lines().map(str::trim_end).filter(|line| !line.is_empty());
@@ -216,7 +216,8 @@ pub(super) fn message_excerpt(message: &str, max_lines: usize) -> Vec<String> {
     lines
 }
 
-/// How many specs, suite nodes, and suite processes failed, and how many were interrupted.
+/// A heading that counts the failed and interrupted specs, suite nodes (Ginkgo's set-up and teardown hooks), and suite
+/// processes.
 pub(super) fn failures_title(summary: &Summary<'_>, failing: &[FailingSpec<'_>]) -> String {
     let all_failures = summary.status.targets.iter().flat_map(|target| &target.failures);
     let processes = all_failures.filter(|failure| failure.spec == FailedProcess::NAME).count();
@@ -235,7 +236,8 @@ pub(super) fn failures_title(summary: &Summary<'_>, failing: &[FailingSpec<'_>])
     Vec::from_iter(parts).join(", ")
 }
 
-/// Whether a name is that of a node such as `SynchronizedAfterSuite` or `DeferCleanup (Suite)`.
+/// Whether `name` is a suite node: a Ginkgo set-up or teardown hook such as `SynchronizedAfterSuite` or
+/// `DeferCleanup (Suite)`.
 fn is_suite_node(name: &str) -> bool {
     name == SUITE_NODE
         || name.ends_with("(Suite)")

@@ -6,22 +6,22 @@ use multibeam_results::summary::Summary;
 
 pub use crate::compat::cut_short;
 
-/// A spec that failed somewhere.
+/// A spec that failed in at least one target.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct FailingSpec<'a> {
     pub(crate) spec: &'a str,
-    /// Its state in the first of these targets.
+    /// The spec's state in the first of `targets`.
     pub(crate) state: SpecState,
-    /// Whether a stop has only interrupted it.
+    /// Whether the spec did not fail by itself, but was interrupted when the user stopped the run.
     pub(crate) is_interrupted: bool,
-    /// The first message.
+    /// The failure message in the first of `targets`.
     pub(crate) message: &'a str,
     /// Indices of the targets, in order.
     pub(crate) targets: Vec<usize>,
 }
 
-/// All failures by spec, without specs that a cancel has interrupted. Those in most targets come first, and
-/// those that a stop has interrupted last.
+/// Groups failures by spec, omitting specs interrupted by a cancel. Specs that fail in the most targets come first, and
+/// specs interrupted by a stop come last.
 pub(crate) fn failures_by_spec<'a>(summary: &'a Summary<'_>) -> Vec<FailingSpec<'a>> {
     let status = &*summary.status;
     let mut specs: Vec<FailingSpec<'_>> = Vec::new();
@@ -45,8 +45,8 @@ pub(crate) fn failures_by_spec<'a>(summary: &'a Summary<'_>) -> Vec<FailingSpec<
                 });
                 specs.len() - 1
             });
-            // A target may have several failures of one name: copies of a spec, or a suite node on several
-            // clusters.
+            // A target may have several failures with the same name: from copies of a spec, or from a hook such as
+            // `BeforeSuite` on several clusters.
             if !specs[position].targets.contains(&index) {
                 specs[position].targets.push(index);
             }

@@ -1,4 +1,4 @@
-//! Runs for the tests of the views, told as events.
+//! Test fixtures for the views: runs that are scripted as sequences of events.
 
 use std::time::Duration;
 
@@ -10,18 +10,18 @@ use multibeam_model::outcome::SpecState;
 use multibeam_model::status::RunStatus;
 use multibeam_model::time::Timestamp;
 
-/// The beginning of every story. It is not a round number, to find errors in rounding.
+/// The start time of every scripted run. It is not a round number, to expose rounding errors.
 const START_NANOS: i64 = 1_767_225_600_123_456_789;
 
-/// A moment of a story, in seconds since its beginning.
+/// The timestamp `secs` seconds after the start of a scripted run.
 pub fn at(secs: f64) -> Timestamp {
     Timestamp(START_NANOS + (secs * 1e9) as i64)
 }
 
-/// Events in their order.
+/// A scripted run: a builder for a sequence of events.
 #[derive(Debug)]
 pub struct Story {
-    /// What has happened.
+    /// The events so far, in order.
     pub events: Vec<Event>,
     now: f64,
     latest_group_id: u32,
@@ -58,7 +58,7 @@ impl Story {
         story
     }
 
-    /// Lets time go by.
+    /// Sets the time of the following events, in seconds since the start.
     pub fn at(&mut self, secs: f64) -> &mut Self {
         self.now = secs;
         self
@@ -70,7 +70,7 @@ impl Story {
         self
     }
 
-    /// The specs of a target are known.
+    /// Marks a target as prepared, with its spec counts and expected duration.
     pub fn prepared(&mut self, target: u32, selected: u32, serial: u32, secs: u64) -> &mut Self {
         self.tell(EventKind::TargetPrepared {
             target: TargetId(target),
@@ -84,7 +84,7 @@ impl Story {
         })
     }
 
-    /// A new forecast for a target.
+    /// Adds a forecast that a target has `secs` seconds left.
     pub fn outlook(&mut self, target: u32, secs: u64) -> &mut Self {
         let left = Duration::from_secs(secs);
         self.tell(EventKind::Outlook { target: TargetId(target), left })
@@ -96,7 +96,7 @@ impl Story {
         self.tell(EventKind::WorkerJoined { worker, cluster: ClusterId(cluster), slots })
     }
 
-    /// A session that works on its parallel part.
+    /// Opens a session (one Ginkgo run on one cluster) in its parallel phase.
     pub fn session(
         &mut self,
         session: u32,
@@ -118,7 +118,7 @@ impl Story {
         self.tell(EventKind::PhaseBegan { session: SessionId(session), phase })
     }
 
-    /// A spec begins on a process; the next `done` of that process ends it.
+    /// Starts a spec on a process.
     pub fn start(&mut self, session: u32, process: u32, spec: &str) -> &mut Self {
         self.latest_group_id += 1;
         let (attempt, process) = (self.attempt(session), process_id(session, process));
@@ -126,7 +126,7 @@ impl Story {
         self.tell(EventKind::SpecStarted { attempt, process, cluster, spec: spec.to_owned() })
     }
 
-    /// A spec ends.
+    /// Finishes the latest attempt, on process 1 of the session.
     pub fn done(&mut self, session: u32, spec: &str, state: SpecState, message: &str) -> &mut Self {
         let (attempt, cluster) = (self.attempt(session), self.cluster(session));
         self.tell(EventKind::SpecDone {
@@ -142,7 +142,7 @@ impl Story {
         })
     }
 
-    /// Specs that pass one after the other.
+    /// Adds `number` specs that pass.
     pub fn pass(&mut self, session: u32, number: usize) -> &mut Self {
         for _ in 0..number {
             self.latest_group_id += 1;
@@ -187,7 +187,7 @@ fn process_id(session: u32, number: u32) -> ProcessId {
     ProcessId { session: SessionId(session), number: ProcessNumber(number), incarnation: 1 }
 }
 
-/// Three targets in the midst of their work, two clusters each.
+/// A run in progress, with three targets of two clusters each.
 pub fn busy() -> Story {
     let mut story = Story::new(&[
         ("v1.36 / cilium", &["a1", "a2"]),

@@ -1,4 +1,4 @@
-//! The summary and the annotations of a job on GitHub. They say what the summary in a terminal says, but begin with
+//! The job summary and annotations for GitHub Actions. They have the content of the terminal summary, but start with
 //! why the run did not pass.
 
 use std::fmt::Write as _;
@@ -23,23 +23,23 @@ use crate::style::Style;
 /// How many errors GitHub shows for a step.
 const MAX_ANNOTATIONS: usize = 10;
 
-/// Most columns of a name, or of a line of a message.
+/// The width limit for a name or a message line.
 const MAX_COLUMNS: usize = 400;
 
-/// Most bytes of a cause or a note.
+/// The size limit for a cause or a note.
 const MAX_TEXT_BYTES: usize = 2000;
 
-/// GitHub drops a summary of more than 1 MiB. This leaves room for the lines that end it.
+/// GitHub drops a summary of more than 1 MiB. This limit leaves space for the closing line.
 const MAX_SUMMARY_BYTES: usize = 900 << 10;
 
-/// A run, with what its reports say about failures.
+/// A run with its failure details, to be rendered for GitHub Actions.
 #[derive(Debug)]
 pub struct JobView<'a> {
     /// The run's `run.json`.
     pub run: &'a RunJson,
     /// The last status of the run.
     pub status: &'a RunStatus,
-    /// What the run's reports say about its failures.
+    /// The failure details from the run's reports.
     pub reported: &'a RunFailureDetails,
 }
 
@@ -95,7 +95,8 @@ pub fn job_summary_markdown(
     out + &format!("All details are in `index.html` of run {}.\n", code(&sanitize_line(&run.run)))
 }
 
-/// The annotations, with known failures last. A job that passes gets warnings instead.
+/// Workflow commands that annotate the job with its failures, known failures last. The annotations are errors, or
+/// warnings if the job passes.
 #[doc(hidden)]
 #[must_use]
 pub fn job_annotations(
@@ -132,7 +133,7 @@ pub fn job_annotations(
     errors.iter().map(error).collect()
 }
 
-/// The known causes, each with its proof and what to do.
+/// The title and the text (evidence and advice) of each known cause.
 fn causes(details: &RunFailureDetails) -> impl Iterator<Item = (String, String)> {
     details.causes.iter().take(MAX_CAUSES).map(describe_cause).map(|(title, body)| {
         (
@@ -167,7 +168,7 @@ fn incomplete_targets(summary: &Summary<'_>) -> impl Iterator<Item = (String, St
     )
 }
 
-/// The message of a failure, its place in the source, and its targets.
+/// A failure's message, source location, and targets.
 fn failure_text(
     summary: &Summary<'_>,
     details: &RunFailureDetails,

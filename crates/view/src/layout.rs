@@ -17,8 +17,8 @@ pub use crate::compat::{render, status_text};
 use crate::style::{Line, Role, Style};
 use crate::time::between;
 
-/// Lines that are kept for running specs before clusters are shown. This does not depend on the number of
-/// running specs, so that the layout does not change all the time.
+/// Cluster rows are shown only if this many rows remain for running specs. The number is fixed, so that the layout
+/// stays stable.
 const RESERVED_SPEC_ROWS: usize = 6;
 
 /// The state of the run in at most `height` lines of at most `width` columns. Without enough room, the least
@@ -37,8 +37,8 @@ pub fn render_live_view(
     fitting.map(|line| line.paint(style)).take(height).collect()
 }
 
-/// The state of the run for `multibeam status`, with any number of lines. It also has the causes and warnings that the
-/// live view prints as they happen, and the conclusion.
+/// The state of the run for `multibeam status`, without a height limit. Unlike [`render_live_view`], this adds why specs were not
+/// run, the warnings, and whether the job passes.
 #[doc(hidden)]
 #[must_use]
 pub fn render_full_status(
@@ -57,7 +57,7 @@ fn arrange(summary: &Summary<'_>, now: Timestamp, width: usize, height: usize) -
     let status = &*summary.status;
     let mut lines = vec![header(summary, now, width)];
     let mut problems = trouble(status, now);
-    // Without a terminal there is room for everything.
+    // `usize::MAX` means that there is no height limit.
     problems.truncate(match height {
         0..12 => 1,
         usize::MAX => usize::MAX,
@@ -144,7 +144,7 @@ fn header(summary: &Summary<'_>, now: Timestamp, width: usize) -> Line {
     left.clone().append_right_aligned((*right).clone(), width)
 }
 
-/// What the run waits for, and clusters that cannot be used at the moment.
+/// Warning lines for a queued run, and for clusters that are currently unusable.
 pub fn trouble(status: &RunStatus, now: Timestamp) -> Vec<Line> {
     let mut lines = Vec::new();
     if let Some(text) = queued(status) {

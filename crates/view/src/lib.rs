@@ -1,12 +1,12 @@
-//! What people are told about a run, in the same words in a terminal, on the live pages, and in a CI job.
+//! Formats a run's progress and results, with the same wording in the terminal, the web UI, and CI jobs.
 //!
 //! | module | text |
 //! |---|---|
-//! | [`layout`] | the state of a run that goes on |
-//! | [`narrator`] | a note for each event that matters |
-//! | [`eta`] | the time that is left |
-//! | [`summary`], [`failed`], [`failures`] | the end of a run |
-//! | [`job`] | the same for GitHub |
+//! | [`layout`] | the state of a run in progress |
+//! | [`narrator`] | a note for each important event |
+//! | [`eta`] | the remaining time |
+//! | [`summary`], [`failed`], [`failures`] | the final summary of a run |
+//! | [`job`] | the job summary and annotations for GitHub Actions |
 //!
 //! Texts are computed from a status and a time, as [`Line`]s or strings. This crate prints nothing and reads no clock.
 

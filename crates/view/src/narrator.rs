@@ -1,4 +1,4 @@
-//! Describing events in words, for the plain view and for the lines above the live view.
+//! Turns a run's events into one-line notes, which are printed in plain output and above the live terminal view.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,38 +15,41 @@ use multibeam_text::{count, without_colours};
 use crate::style::Role;
 use crate::time::between;
 
-/// Most lines of a failure's message.
+/// The line limit for a failure message.
 const MESSAGE_LINES: usize = 12;
 
 /// A line about an event.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// Whether the live view prints it. The other notes only repeat what that view shows anyway.
+    /// Whether the live view prints this note permanently. Other notes repeat what that view already shows.
     pub lasting: bool,
-    /// How good or bad it is.
+    /// The severity, which sets the colour.
     pub role: Role,
-    /// The target or cluster that it is about; empty for the run.
+    /// The target or cluster that the note is about; empty if it is about the whole run.
     pub subject: String,
-    /// One line.
+    /// The first line.
     pub text: String,
     /// Further lines.
     pub more: Vec<String>,
 }
 
-/// Describes events. It remembers sessions that have ended, which are no longer in the status.
+/// Describes events. It remembers the target and cluster of each session (one Ginkgo run on one cluster), because the
+/// status drops finished sessions.
 #[derive(Debug, Default)]
 pub struct Narrator {
     sessions: BTreeMap<SessionId, (TargetId, ClusterId)>,
-    /// Workers that have joined: each joins again when another coordinator takes over.
+    /// The workers that were already announced. Workers rejoin when another coordinator takes over, which needs no
+    /// second note.
     joined: BTreeSet<String>,
-    /// How often each group was lost. The numbers of attempts also count those that never began.
+    /// How often each group (a spec or an `Ordered` container) was lost, that is, ended without a result. Attempt
+    /// numbers are unsuitable, because they include attempts that never started.
     losses: BTreeMap<(TargetId, GroupId), u32>,
-    /// Whether the run is being stopped, so that its workers leave.
+    /// Whether the run is being stopped. Workers and processes are then expected to leave, and get no notes.
     pub stopping: bool,
 }
 
 impl Narrator {
-    /// The notes about an event. `status` is the status after it.
+    /// The notes about an event. `status` must already reflect the event.
     #[doc(hidden)]
     pub fn notes_for(&mut self, status: &RunStatus, event: &Event) -> Vec<Note> {
         for (id, session) in &status.sessions {
@@ -75,7 +78,7 @@ impl Narrator {
         self.note(status, &event.what).into_iter().collect()
     }
 
-    /// The notes about clusters that were in trouble before somebody began to follow the run.
+    /// Notes on clusters that were already unavailable or given up when the user attached.
     #[doc(hidden)]
     #[must_use]
     pub fn catch_up(&self, status: &RunStatus) -> Vec<Note> {
@@ -304,7 +307,7 @@ impl Note {
         self
     }
 
-    /// The first line of `text` behind the note's own, the others below.
+    /// Appends the first line of `text` to the note's text, and adds the rest as detail lines.
     fn with_message(mut self, text: &str) -> Self {
         let (first, rest) = text.split_once('\n').unwrap_or((text, ""));
         self.text = format!("{}: {first}", self.text);
@@ -312,7 +315,7 @@ impl Note {
     }
 }
 
-/// What a clean-up did: a line for each object, also for those that it could not remove.
+/// The note for a clean-up, with a line for each object that was or could not be removed.
 fn cleanup_note(subject: &str, lines: &[String]) -> Note {
     let (failed, removed): (Vec<&str>, Vec<&str>) =
         lines.iter().map(String::as_str).partition(|line| cleanup::is_failure(line));
@@ -328,28 +331,29 @@ fn cleanup_note(subject: &str, lines: &[String]) -> Note {
     important_note(Role::Warn, subject, text).with_details(&[failed, removed].concat().join("\n"))
 }
 
+/// A note that only the plain view prints.
 fn routine_note(subject: &str, text: String) -> Note {
     Note { lasting: false, ..important_note(Role::Plain, subject, text) }
 }
 
+/// A note that the live view prints too.
 fn important_note(role: Role, subject: &str, text: String) -> Note {
     Note { lasting: true, role, subject: subject.to_owned(), text, more: Vec::new() }
 }
 
-/// Text after the time of a resumed run. The time before the resume is not counted, because part of it was a
-/// pause.
+/// The suffix for the elapsed time of a resumed run. That time counts from the resume, so that it excludes the pause.
 pub fn since_resumed(status: &RunStatus) -> &'static str {
     if status.resumed { " since it was resumed" } else { "" }
 }
 
-/// What a queued run waits for.
+/// Describes what a queued run is waiting for.
 pub fn queued(status: &RunStatus) -> Option<String> {
     let Queue { behind, cluster } = status.queued.as_ref()?;
     let cluster = cluster_name(status, *cluster);
     Some(format!("queued: waits for run {behind}, which also needs cluster {cluster}"))
 }
 
-/// How long a worker has been silent, and when it is given up.
+/// Describes how long a worker has been unresponsive, and when it times out.
 pub(crate) fn describe_unresponsiveness(silence: &Silence, now: Timestamp) -> String {
     let (since, until) = (between(silence.since, now), between(now, silence.until));
     format!("unresponsive for {}, times out in {}", short_duration(since), short_duration(until))
@@ -367,7 +371,7 @@ fn run_started(status: &RunStatus) -> String {
     )
 }
 
-/// `402 of 402 specs, 399 passed, 2 failed`.
+/// A target's spec counts as text, such as `402 of 402 specs, 399 passed, 2 failed`.
 pub fn tally(target: &TargetStatus) -> String {
     SpecResultCounts::live(target).to_string()
 }
@@ -389,7 +393,7 @@ fn phase_text(phase: Phase) -> Option<&'static str> {
     }
 }
 
-/// A cluster's name; its number if the status does not know it.
+/// A cluster's name, or `cluster N` if the status has no such cluster.
 pub fn cluster_name(status: &RunStatus, id: ClusterId) -> String {
     let cluster = status.clusters.get(id.0 as usize);
     cluster.map_or_else(|| format!("cluster {id}"), |cluster| cluster.name.clone())

@@ -8,13 +8,13 @@ use multibeam_text::{count, fit, list, sanitize_line};
 
 use crate::style::{Line, Role};
 
-/// How many reasons are shown for a target. The page has more.
+/// How many skip reasons are shown for a target. The HTML report has more.
 const MAX_REASONS: usize = 10;
 
-/// Most columns of a reason.
+/// The width limit for a reason.
 const MAX_COLUMNS: usize = 160;
 
-/// `omissions` has an entry for each target, or none.
+/// Renders the skip reasons and unmatched filters. `omissions` has one entry per target, or is empty.
 pub(super) fn lines(status: &RunStatus, omissions: &[Omissions]) -> Vec<Line> {
     let mut lines = Vec::new();
     let mut unmatched: BTreeMap<&str, Vec<&str>> = BTreeMap::new();

@@ -10,14 +10,14 @@ const CONTEXT_CHARS: usize = 4;
 /// Below this width, differences cannot be shown.
 const MIN_WIDTH: usize = 16;
 
-/// Cleaned texts in at most `max_width` columns each. Like [`fit_middle`], but different texts stay different: where
-/// they would look the same, the part that differs is shown instead of the end.
+/// Shortens already escaped texts to `max_width` columns each. Like [`fit_middle`], but different texts stay different:
+/// where they would look the same, the part that differs is shown instead of the end.
 pub fn fit_apart(texts: &[String], max_width: usize) -> Vec<String> {
     let mut out: Vec<String> = texts.iter().map(|text| fit_middle(text, max_width)).collect();
     if max_width < MIN_WIDTH {
         return out;
     }
-    // Each round moves on to the next difference of those that still look the same.
+    // Each round moves to the next difference between texts that still look the same.
     let mut next_position = vec![0; texts.len()];
     loop {
         let collisions = find_collisions(texts, &out);
@@ -50,7 +50,7 @@ fn find_collisions(texts: &[String], shortened: &[String]) -> Vec<Vec<usize>> {
     groups.into_values().filter(differ).collect()
 }
 
-/// How many characters all texts have in common at their beginning.
+/// The length of the texts' common prefix, in characters.
 fn first_difference(texts: &[&str]) -> usize {
     let Some((first, others)) = texts.split_first() else { return 0 };
     let common =
@@ -58,7 +58,7 @@ fn first_difference(texts: &[&str]) -> usize {
     others.iter().filter(|other| *other != first).map(common).min().unwrap_or(0)
 }
 
-/// The beginning of a text, and what is around this character.
+/// Shortens a text to its start and the characters around `position`.
 fn shorten_around(text: &str, position: usize, max_width: usize) -> String {
     let start: String = text.chars().take(position + 1).collect();
     if width(&start) < max_width {
@@ -69,7 +69,7 @@ fn shorten_around(text: &str, position: usize, max_width: usize) -> String {
     format!("{head}{}", fit(&rest, max_width - width(&head)))
 }
 
-/// Puts a number behind each different text.
+/// Appends ` #1`, ` #2`, and so on to the distinct texts of a group.
 fn append_numbers(group: &[usize], texts: &[String], max_width: usize, out: &mut [String]) {
     let mut seen: Vec<&str> = Vec::new();
     for index in group {

@@ -1,4 +1,4 @@
-//! Lines whose parts have a role, which a terminal may show as a colour.
+//! Styled lines of text. Each span of a line has a role, which a terminal may show as a colour.
 
 use std::fmt::Write as _;
 
@@ -15,8 +15,8 @@ impl Style {
     /// Text without any escape sequence.
     pub const PLAIN: Self = Self { color: false };
 
-    /// For a stream that is a terminal or not. If the user has made no `choice` for or against colours, the
-    /// environment may refuse them.
+    /// The style for a stream. Without an explicit `choice`, colours are used on a terminal unless `NO_COLOR` or
+    /// `TERM=dumb` is set.
     #[must_use]
     pub fn new(choice: impl Into<Option<bool>>, is_terminal: bool) -> Self {
         let no_color = std::env::var_os("NO_COLOR").is_some_and(|value| !value.is_empty());
@@ -25,23 +25,22 @@ impl Style {
     }
 }
 
-/// A table as text, with a dim head.
+/// A table as text, with a dimmed header.
 pub fn paint_table(table: &text::Table, style: Style) -> String {
     let roles = [Role::Dim].into_iter().chain(std::iter::repeat(Role::Plain));
     roles.zip(table.lines()).map(|(role, line)| Line::of(role, &line).paint(style) + "\n").collect()
 }
 
-/// Whether to use colours; `disabled_by_env` is true when the environment asks for none.
 fn use_color(choice: Option<bool>, is_terminal: bool, disabled_by_env: bool) -> bool {
     choice.unwrap_or(is_terminal && !disabled_by_env)
 }
 
-/// What a piece of text is.
+/// The meaning of a span of text, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
     /// Ordinary text.
     Plain,
-    /// What matters less.
+    /// Secondary information.
     Dim,
     /// A heading or a name.
     Bold,
@@ -51,7 +50,7 @@ pub enum Role {
     Bad,
     /// A warning.
     Warn,
-    /// What is going on.
+    /// Current activity.
     Accent,
 }
 
@@ -70,7 +69,7 @@ impl Role {
     }
 }
 
-/// A line in pieces. Every piece is cleaned when it is added.
+/// A line of styled spans. Control characters are escaped when a span is added.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Line(Vec<(Role, String)>);
 
@@ -80,12 +79,12 @@ impl Line {
         Self::default()
     }
 
-    /// A line of one piece.
+    /// A line with a single span.
     pub fn of(role: Role, text: &str) -> Self {
         Self::new().with(role, text)
     }
 
-    /// The line with one more piece.
+    /// Returns the line with a span appended.
     #[doc(hidden)]
     #[must_use]
     pub fn with(mut self, role: Role, text: &str) -> Self {
@@ -93,22 +92,22 @@ impl Line {
         self
     }
 
-    /// Adds a piece.
+    /// Appends a span.
     pub fn push(&mut self, role: Role, text: &str) {
         self.0.push((role, text::sanitize_line(text)));
     }
 
-    /// Adds the pieces of another line.
+    /// Appends the spans of another line.
     pub fn append(&mut self, other: Self) {
         self.0.extend(other.0);
     }
 
-    /// How many columns it takes.
+    /// The display width, in columns.
     pub fn width(&self) -> usize {
         self.0.iter().map(|(_, text)| text::width(text)).sum()
     }
 
-    /// The line in at most `max_width` columns.
+    /// Truncates the line to `max_width` columns.
     pub fn fit(self, max_width: usize) -> Self {
         if self.width() <= max_width {
             return self;
@@ -121,8 +120,7 @@ impl Line {
                 remaining -= width;
                 out.push((role, span));
             } else {
-                // The two spaces stand for the following pieces, so that even a piece that just fits ends in
-                // `…`.
+                // The two spaces stand for the following spans, so that even a span that just fits ends in `…`.
                 let cut = text::fit(&format!("{span}  "), remaining);
                 out.push((role, cut));
                 break;
@@ -131,8 +129,7 @@ impl Line {
         Self(out)
     }
 
-    /// `self` and `right` at the two ends of a line of `max_width` columns. If they do not both fit, `right` is
-    /// left out.
+    /// Appends `right`, right-aligned in a line of `max_width` columns. If both do not fit, `right` is omitted.
     #[doc(hidden)]
     pub fn append_right_aligned(mut self, right: Self, max_width: usize) -> Self {
         let (left_width, right_width) = (self.width(), right.width());
@@ -144,7 +141,7 @@ impl Line {
         self.fit(max_width)
     }
 
-    /// The line as text.
+    /// Renders the line, with ANSI colours if `style` enables them.
     pub fn paint(&self, style: Style) -> String {
         let mut out = String::new();
         for (role, span) in &self.0 {

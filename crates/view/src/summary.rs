@@ -16,10 +16,10 @@ pub use crate::compat::{causes, full_summary, summary, warnings};
 use crate::shorten::fit_apart;
 use crate::style::{Line, Role, Style};
 
-/// Most columns of a target's name in the table.
 const MAX_NAME_WIDTH: usize = 40;
 
-/// Tables of the targets and clusters, the failures by spec, the warnings, the conclusion, and where the results are.
+/// Renders the summary: tables of the targets and clusters, the failures by spec, the warnings, flakes and known
+/// failures, and the path of the results.
 #[doc(hidden)]
 #[must_use]
 pub fn render_summary(
@@ -62,13 +62,14 @@ fn certification_lines(answers: &[CertificationAnswer]) -> Vec<Line> {
     paragraph(lines.collect())
 }
 
-/// What the conclusion says beyond the verdict.
+/// The sections that explain the conclusion (whether the CI job passes), such as flakes and known failures.
 pub(crate) fn conclusion_lines(summary: &Summary<'_>) -> Vec<Line> {
     let sections = summary.conclusion.iter().flat_map(|conclusion| conclusion.display_sections());
     sections.flat_map(|section| crate::triage::lines(&section)).collect()
 }
 
-/// The warnings of the run, and workers that were refused. Each reason is given once, unless a cause has it.
+/// Lines for the run's warnings and refused workers. Each refusal reason appears once, and not at all if
+/// [`cause_lines`] already shows it.
 #[doc(hidden)]
 #[must_use]
 pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
@@ -87,7 +88,7 @@ pub fn warning_lines(summary: &Summary<'_>) -> Vec<Line> {
     paragraph(warnings.iter().map(line).collect())
 }
 
-/// Lines after an empty one, if there are any.
+/// Prepends a blank line, unless `lines` is empty.
 fn paragraph(lines: Vec<Line>) -> Vec<Line> {
     (!lines.is_empty()).then(Line::new).into_iter().chain(lines).collect()
 }
@@ -137,7 +138,7 @@ pub(super) fn targets_table(summary: &Summary<'_>) -> Vec<Line> {
     roles.into_iter().zip(table.cells()).map(line).collect()
 }
 
-/// Compares the planned time with the time that was needed.
+/// Compares each target's estimated and actual duration.
 fn estimate_lines(summary: &Summary<'_>) -> Vec<Line> {
     let targets = summary.status.targets.iter().zip(&summary.targets);
     let lines = targets.filter(|(target, _)| target.ended.is_some()).filter_map(

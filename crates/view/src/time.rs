@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use multibeam_model::time::Timestamp;
 
-/// The time from `from` to `to`; zero if `to` is earlier, because the clock was set back.
+/// The time from `from` to `to`. Zero if `to` is earlier, which happens when the clock is set back.
 pub fn between(from: Timestamp, to: Timestamp) -> Duration {
     multibeam_results::summary::duration_between(from, to)
 }
 
-/// The time since the start, at the beginning of a line: `12.3s`, `4m12.3s`, `1h04m12s`.
+/// Formats an elapsed time as the prefix of a log line: `12.3s`, `4m12.3s`, `1h04m12s`.
 pub fn offset(time: Duration) -> String {
     let tenths = u64::try_from(time.as_millis() / 100).unwrap_or(u64::MAX);
     let (secs, tenth) = (tenths / 10, tenths % 10);

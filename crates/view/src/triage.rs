@@ -1,4 +1,4 @@
-//! Whether failures repeat, and which of them were known: in a terminal, and in the summary of a job.
+//! Renders the summary sections on flakes and known failures, for the terminal and as Markdown for CI.
 
 use multibeam_model::markdown::block;
 use multibeam_results::triage::{TRIAGE_JSON, TriageSection};
@@ -9,7 +9,7 @@ use crate::style::{Line, Role, Style};
 /// How many specs a section shows.
 const MAX_ROWS: usize = 20;
 
-/// Most columns of a name or a reason.
+/// The width limit for a name or a reason.
 const MAX_COLUMNS: usize = 400;
 
 pub(super) fn lines(section: &TriageSection<'_>) -> Vec<Line> {

@@ -1,7 +1,7 @@
-//! Who may see the pages.
+//! Authentication for the web UI.
 //!
-//! On a loopback address it is whoever knows the token that all addresses begin with. A cookie would also go to
-//! every other server on this host. On other addresses it is whoever has a user's certificate.
+//! On a loopback address, every URL path must start with a secret token. A cookie is unsuitable, because it would be
+//! sent to every other server on this host too. On other addresses, a user certificate is required.
 
 use http::{Method, Request};
 use multibeam_rt::identity::{Identity, Role};
@@ -9,25 +9,25 @@ use multibeam_rt::tls::ConnectInfo;
 use multibeam_runner::error::Error;
 use sha2::{Digest as _, Sha256};
 
-/// Sets the token, so that addresses stay the same after a restart.
+/// Sets a fixed token, so that URLs stay valid after a restart.
 const TOKEN_ENV: &str = "MULTIBEAM_WEB_TOKEN";
 
-/// The random bytes of a token, and the least length of one that the user sets.
+/// The number of random bytes in a generated token, and the minimum length of a configured one.
 const TOKEN_BYTES: usize = 16;
 
-/// What a visitor needs.
+/// The credential that requests must present.
 #[derive(Clone)]
 pub(super) enum Access {
     Token(String),
     Certificate,
 }
 
-/// Who has sent a request, as the record of a cancelled run names them.
+/// The name of a request's sender. It is recorded when a run is cancelled.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Visitor(pub(super) String);
 
 impl Access {
-    /// Access with the token of the environment, or a new one.
+    /// Token access, with the token from the environment or a newly generated one.
     pub(super) fn by_token() -> Result<Self, Error> {
         if let Some(token) = std::env::var_os(TOKEN_ENV).filter(|token| !token.is_empty()) {
             return Self::with_token(&token.to_string_lossy());
@@ -48,7 +48,7 @@ impl Access {
         Ok(Self::Token(token.to_owned()))
     }
 
-    /// What all addresses begin with.
+    /// The prefix of all URL paths.
     pub(super) fn path_prefix(&self) -> String {
         match self {
             Self::Token(token) => format!("/{token}"),
@@ -56,7 +56,7 @@ impl Access {
         }
     }
 
-    /// Who has sent a request, or why it is refused.
+    /// Authenticates a request. Returns its sender, or the reason for rejecting it.
     pub(super) fn authenticate<B>(&self, request: &Request<B>) -> Result<Visitor, &'static str> {
         if !matches!(*request.method(), Method::GET | Method::HEAD) && is_cross_site(request) {
             return Err("Another web site has sent this request.");
@@ -64,7 +64,7 @@ impl Access {
         match self {
             Self::Token(token) => {
                 let given = request.uri().path().split('/').nth(1).unwrap_or_default();
-                // The time that it takes to compare digests says nothing about the token.
+                // Compare digests, so that the timing reveals nothing about the token.
                 (Sha256::digest(given) == Sha256::digest(token))
                     .then(|| Visitor("somebody in a browser".to_owned()))
                     .ok_or("The token is missing or wrong. Use the whole address that Multibeam printed when it started.")
@@ -84,8 +84,8 @@ fn client_identity<B>(request: &Request<B>) -> Option<Identity> {
     Identity::from_certificate(certificates.first()?).ok()
 }
 
-/// Whether a page of another site has made a browser send this request; the browser shows its certificate even then. Other
-/// programs send neither of these headers.
+/// Detects cross-site requests (CSRF), for which a browser presents its client certificate too. Clients other than
+/// browsers send neither `Sec-Fetch-Site` nor `Origin`, and are accepted.
 fn is_cross_site<B>(request: &Request<B>) -> bool {
     match request.headers().get("sec-fetch-site") {
         Some(site) => site != "same-origin",

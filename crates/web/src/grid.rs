@@ -1,4 +1,4 @@
-//! Serves the history of tests, and its badge. The parameters in the address are the options of `multibeam grid`.
+//! Serves the test history and its badge. The query parameters are the options of `multibeam grid`.
 
 use std::num::NonZero;
 use std::sync::Arc;
@@ -22,7 +22,7 @@ pub(super) async fn page(State(website): State<Arc<Website>>, uri: Uri) -> Handl
         website.source.list_runs().await?.into_iter().map(|row| row.summary.status.run.clone());
     let runs = std::collections::BTreeSet::from_iter(runs);
     let text = render_grid(&website, &uri, move |website, grid, gate_report| {
-        // Results of other tools have no pages here.
+        // Results of other tools have no HTML report on this server.
         let link = |column: &Column, test: Option<&str>| {
             let page = website.addresses.report(runs.get(&column.run)?);
             Some(past::link(&page, test))
@@ -40,6 +40,8 @@ pub(super) async fn badge(State(website): State<Arc<Website>>, uri: Uri) -> Hand
     Ok(([(CONTENT_TYPE, "image/svg+xml")], svg).into_response())
 }
 
+/// Reads the results of all runs, and passes two things to `render`: the grid of tests and runs, and the gate's report
+/// on regressions.
 async fn render_grid(
     website: &Arc<Website>,
     uri: &Uri,
@@ -90,6 +92,7 @@ fn parse_filter(uri: &Uri) -> Result<GridQuery, Error> {
     })
 }
 
+/// Parses the thresholds at which a test counts as failing or fixed, and a target as stale.
 fn parse_rules(uri: &Uri) -> Result<Rules, Error> {
     let defaults = Rules::default();
     Ok(Rules {

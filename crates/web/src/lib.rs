@@ -1,7 +1,7 @@
-//! Serves runs to browsers.
+//! The web UI, which shows live runs and the test history.
 //!
-//! A request passes `access`, finds its answer in `routes`, which asks the `source` of runs, and gets a page or
-//! a stream of its `updates`.
+//! The `access` module authenticates each request. A handler in `routes` then reads the runs through `source`, and
+//! responds with a page or with a stream of live updates.
 
 #![warn(clippy::print_stderr, clippy::print_stdout)]
 

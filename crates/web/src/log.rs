@@ -1,4 +1,4 @@
-//! Following the log of a run for an open page.
+//! Follows a run's log to update the log page in a browser.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::site::Website;
 use super::source::open_log;
 use crate::pages::log::{LogPageFilter, Tail};
 
-/// The page is updated when no lines have come for `IDLE_TIMEOUT`, or when they have kept coming for `MAX_READ_TIME`.
+/// The page is updated when no lines have arrived for `IDLE_TIMEOUT`, or after `MAX_READ_TIME` of continuous output.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(200);
 const MAX_READ_TIME: Duration = Duration::from_secs(5);
 
@@ -27,9 +27,10 @@ pub(super) async fn read_current_log(
     website.run_exclusive(|website| async move { website.source.log(&run, filter).await }).await
 }
 
-/// A log that may grow.
+/// Tracks a log that may still grow.
 pub(super) struct LogFollower {
-    /// What is known without the stream. It is shown until the stream, which starts at the beginning, has more.
+    /// The log as read earlier. The stream replays the log from the start, so this snapshot is shown until the stream
+    /// has delivered more specs.
     snapshot: Tail,
     stream: Option<(Tail, Streaming<FollowResponse>)>,
 }
@@ -39,7 +40,8 @@ impl LogFollower {
         Self { snapshot, stream: None }
     }
 
-    /// Reads what is new. It opens no ledger, so a run that was stopped can be resumed at once.
+    /// Reads new lines from the coordinator. A stopped run's ledger (its on-disk record) is not opened here, because an
+    /// open ledger would block resuming the run.
     pub(super) async fn advance(
         &mut self,
         website: &Website,

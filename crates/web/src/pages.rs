@@ -1,4 +1,4 @@
-//! The pages that a browser gets while runs go on. They are computed without a clock or a connection.
+//! Renders the pages of the web UI, without reading a clock or doing I/O.
 
 mod addresses;
 pub mod cancel;

@@ -1,4 +1,4 @@
-//! What the handlers of all web pages share: error pages, security headers, and query parameters.
+//! Helpers for the web UI's request handlers: error pages, security headers, and query parameters.
 
 use std::str::FromStr;
 
@@ -8,7 +8,7 @@ use multibeam_runner::error::{Error, ErrorKind};
 
 use crate::pages::error_html;
 
-/// The security headers of every answer. The rest of a page's content security policy is in the page.
+/// Sent with every response. The rest of the content security policy is in each page's HTML.
 const SECURITY_HEADERS: [(&str, &str); 4] = [
     ("cache-control", "no-store"),
     ("content-security-policy", "frame-ancestors 'none'"),
@@ -18,7 +18,7 @@ const SECURITY_HEADERS: [(&str, &str); 4] = [
 
 pub(super) type HandlerResult = Result<Response, HandlerError>;
 
-/// An error as a page.
+/// An error that renders as an HTML page.
 pub(super) struct HandlerError(Error);
 
 impl<E: Into<Error>> From<E> for HandlerError {
@@ -33,7 +33,7 @@ impl IntoResponse for HandlerError {
     }
 }
 
-/// The answer to a request that has failed.
+/// The response to a failed request: 404 for invalid input, otherwise 503 with an automatic reload.
 #[doc(hidden)]
 pub fn error_page(kind: ErrorKind, reason: &str) -> Response {
     let text = |headline| Html(error_html(headline, reason));
@@ -59,14 +59,14 @@ pub(super) fn with_security_headers(mut response: Response) -> Response {
     response
 }
 
-/// The values of a parameter in an address. Forms also send empty ones, which are left out.
+/// All values of a query parameter, except the empty ones that forms send.
 pub(super) fn query_values(uri: &Uri, name: &str) -> Vec<String> {
     let pairs = form_urlencoded::parse(uri.query().unwrap_or_default().as_bytes());
     let named = pairs.filter(|(key, value)| key == name && !value.is_empty());
     named.map(|(_, value)| value.into_owned()).collect()
 }
 
-/// The last value of a parameter.
+/// Parses the last value of a query parameter.
 pub(super) fn query_value<T: FromStr>(uri: &Uri, name: &str) -> Result<Option<T>, Error> {
     let read = |text: String| {
         text.parse()

@@ -1,4 +1,4 @@
-//! The routes of the web pages, and their handlers. `pages/addresses.rs` makes the links to them.
+//! The web UI's routes and handlers. `pages/addresses.rs` builds the links to them.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ use crate::pages::{cancel as question, with_menu};
 type WebsiteState = State<Arc<Website>>;
 
 pub(super) fn router(website: Arc<Website>, access: Access) -> Router {
-    // The router would compare a token letter by letter. The guard does it in constant time.
+    // Match any token here, because the router's comparison would leak timing. `authorize` checks the token safely.
     let base = if access.path_prefix().is_empty() { "" } else { "/{token}" };
     let routes = [
         ("", get(runs)),
@@ -36,7 +36,8 @@ pub(super) fn router(website: Arc<Website>, access: Access) -> Router {
         ("/runs/{run}/report", get(report)),
         ("/runs/{run}/cancel", get(confirm_cancel).post(cancel)),
         ("/runs/{run}/files/{target}/{name}", get(file)),
-        // The report of a run links to these as they lie in its directory.
+        // Evidence files are diagnostics collected for failures. The HTML report links to them by their relative paths
+        // in the run's directory.
         ("/runs/{run}/{target}/{*path}", get(evidence)),
         ("/grid", get(grid::page)),
         ("/badge.svg", get(grid::badge)),
@@ -110,7 +111,7 @@ async fn report(State(website): WebsiteState, Path(url): Path<RunPath>) -> Handl
     Ok(response.await?)
 }
 
-/// Serves a file of a target. It is always sent as text, so that a browser never obeys what a suite has printed.
+/// Serves a file of a target, always as plain text, so that a browser never interprets a suite's output as HTML.
 async fn file(State(website): WebsiteState, Path(url): Path<FilePath>) -> HandlerResult {
     let body = website.source.file(&url.run, url.target, &url.name).await?;
     Ok(([(CONTENT_TYPE, "text/plain; charset=utf-8")], body).into_response())

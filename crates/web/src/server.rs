@@ -1,4 +1,4 @@
-//! Starting and stopping the server of the pages.
+//! Starts and stops the web UI's server.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -18,26 +18,27 @@ use super::source::Source;
 /// How long open pages may take to get their last update.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// A server that has its port, but does not answer yet.
+/// A server that has bound its port but is not serving yet.
 pub struct Server {
     incoming: Incoming,
     address: SocketAddr,
     security: Security,
     access: Access,
+    /// The file of known failures.
     notes: Option<PathBuf>,
 }
 
 impl Server {
-    /// Opens the port. `security` is for an address that other hosts can reach. `notes` has known failures.
+    /// Binds the port. `security` applies only to non-loopback addresses. `notes` is a file of known failures.
     ///
     /// # Errors
-    /// When the address cannot be used, or only with certificates, or the notes cannot be read.
+    /// When the address cannot be bound or needs certificates, or the notes cannot be read.
     pub async fn open(
         address: SocketAddr,
         security: &Security,
         notes: Option<PathBuf>,
     ) -> Result<Self, Error> {
-        // The notes are read again for each page. A mistake should show now.
+        // The notes are read again for each page. Read them now to fail early.
         past::notes(notes.as_deref())?;
         let (security, access) = match (Self::require_loopback(address), security) {
             (Ok(()), _) => (Security::Plaintext, Access::by_token()?),
@@ -48,10 +49,10 @@ impl Server {
         Ok(Self { incoming, address, security, access, notes })
     }
 
-    /// Checks that an address needs no certificates.
+    /// Checks that `address` is a loopback address, on which the web UI needs no certificates.
     ///
     /// # Errors
-    /// When other hosts can reach it.
+    /// When `address` is not a loopback address.
     #[doc(hidden)]
     pub fn require_loopback(address: SocketAddr) -> Result<(), Error> {
         if address.ip().to_canonical().is_loopback() {
@@ -63,7 +64,7 @@ impl Server {
         ))
     }
 
-    /// Tells the address of the pages, and serves them until the tasks of `spawner` end.
+    /// Announces the web UI's URL, and serves until the tasks of `spawner` shut down.
     pub fn serve(self, source: Source, spawner: &Spawner) {
         let Self { mut incoming, address, security, access, notes } = self;
         source.notices.info(format_args!(
@@ -84,10 +85,10 @@ impl Server {
     }
 }
 
-/// Serves the pages on a loopback address while something else is done.
+/// Serves the web UI on a loopback address while `work` runs.
 ///
 /// # Errors
-/// When the address cannot be used; then the work is not begun. Otherwise those of the work.
+/// When the address cannot be used, in which case `work` does not start, or when `work` fails.
 pub async fn serve_during<T, E: From<Error>>(
     address: SocketAddr,
     source: Source,

@@ -1,4 +1,4 @@
-//! The state that all requests for web pages share. It also makes expensive pages wait for their turn.
+//! The state shared by the web UI's handlers. It also limits expensive rendering to one request at a time.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -15,14 +15,16 @@ use crate::pages::Addresses;
 /// How long a browser may take to follow a redirection.
 const REDIRECT_GRACE_PERIOD: Duration = Duration::from_secs(2);
 
-/// The pages of one server.
+/// The shared state of one server.
 pub(super) struct Website {
     pub(super) source: Source,
     pub(super) addresses: Addresses,
     /// The file with notes about known failures.
     pub(super) known_failures_file: Option<PathBuf>,
+    /// Signals that the server should shut down.
     pub(super) drain: Drain,
-    /// The tasks that make pages. Unlike the server's own, they can begin during its shutdown, and their panic ends no run.
+    /// The tasks that render pages. Unlike the server's tasks, they can start during shutdown, and a panic in one does
+    /// not end a run.
     render_tasks: TaskGroup,
     render_lock: Arc<Semaphore>,
     open_until: Mutex<Instant>,
@@ -46,9 +48,9 @@ impl Website {
         })
     }
 
-    /// Does work that reads whole runs. Only one visitor's is done at a time, so that visitors cannot take the
-    /// memory and the processors from a run. It is finished even if the visitor leaves, because an open ledger has
-    /// to be closed.
+    /// Runs `work` while no other expensive request runs, so that browsers cannot starve a run of memory and CPU. The
+    /// work completes even if the client disconnects, because it may have opened a run's ledger (its on-disk record),
+    /// which must be closed.
     pub(super) async fn run_exclusive<T, F>(
         self: &Arc<Self>,
         work: impl FnOnce(Arc<Self>) -> F,
@@ -73,12 +75,12 @@ impl Website {
         let _ = self.render_lock.acquire().await;
     }
 
-    /// Keeps the server open for a browser that is redirected, even if its run ends now.
+    /// Keeps the server open long enough for a browser to follow a redirect, even if the run ends now.
     pub(super) async fn stay_open_for_redirect(&self) {
         *self.open_until.lock().await = Instant::now() + REDIRECT_GRACE_PERIOD;
     }
 
-    /// Waits until no new connections are to be accepted.
+    /// Waits until shutdown is requested and any grace period for a redirect has passed.
     pub(super) async fn wait_for_shutdown(&self) {
         self.drain.clone().requested().await;
         let until = *self.open_until.lock().await;

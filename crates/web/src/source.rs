@@ -1,4 +1,4 @@
-//! Where the pages get their runs from: a results directory, or a coordinator.
+//! The web UI's data source: the runs in a results directory or on a coordinator.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -36,17 +36,17 @@ use tonic::Streaming;
 
 use crate::pages::log::{LogPageFilter, Tail};
 
-/// The largest page of a run that is read. A larger one is made anew.
+/// The size limit for reading a stored HTML report. A larger one is regenerated.
 const MAX_REPORT_BYTES: usize = 256 << 20;
 
-/// The runs that the pages show.
+/// The runs that the web UI shows.
 #[derive(Clone, Debug)]
 pub struct Source {
-    /// Where commands find the runs.
+    /// The results directory or the coordinator's endpoint.
     pub location: Location,
     /// The coordinator of the runs, unless they are in a directory.
     pub coordinator: Option<RunClient>,
-    /// Takes the address of the pages, and warnings about results.
+    /// Receives the web UI's URL, and warnings about results.
     pub notices: Notices,
 }
 
@@ -91,8 +91,8 @@ impl Source {
         }
     }
 
-    /// The summary of a run. No ledger is opened for this: a page that is left open must not keep a run from being
-    /// resumed.
+    /// The summary of a run. This does not open the run's ledger (its on-disk record), because an open browser tab
+    /// would then block resuming the run.
     pub(super) async fn summary(&self, run: &str) -> Result<Summary<'static>, Error> {
         let read = |access| async move {
             match access {
@@ -108,7 +108,7 @@ impl Source {
         self.find_run(run).await?.with_retry(&self.notices, read).await
     }
 
-    /// Adds the messages of failures to the summary of a run whose process has exited. They are in its reports.
+    /// If the run's process has exited, reads the failure messages from its reports and adds them to `summary`.
     pub(super) async fn with_failure_messages(
         &self,
         run: &str,
@@ -155,7 +155,7 @@ impl Source {
         }
     }
 
-    /// The page that a run writes at its end, with the results up to now.
+    /// The run's HTML report, with the results so far.
     pub(super) async fn report(&self, run: &str) -> Result<String, Error> {
         let render_report = |directory: &Path, is_running| {
             let render = || {
@@ -170,7 +170,7 @@ impl Source {
         };
         match self.find_run(run).await? {
             RunAccess::Service(client) | RunAccess::Running(_, client) => {
-                // The files can be too large for a /tmp that is in memory.
+                // Use the cache directory, because the files can be too large for an in-memory /tmp.
                 let temp_dir = private_temp_dir(&cache::directory(&self.notices))?;
                 timeline::fetch(&client, temp_dir.path()).await;
                 let summary = fetch_all(&client.results, &client.run, temp_dir.path()).await?;
@@ -194,7 +194,7 @@ impl Source {
         }
     }
 
-    /// A file of evidence below the directory of a target.
+    /// Opens a file in a target's `evidence` directory, which holds diagnostics collected for failures.
     pub(super) async fn evidence(
         &self,
         run: &str,
@@ -213,7 +213,7 @@ impl Source {
         let open = async {
             let results = self.location.results().canonicalize().ok()?;
             let file = parts().fold(results, |path, part| path.join(part));
-            // No link may lead out of the results.
+            // Reject symlinks, which could lead out of the results directory.
             let is_safe =
                 parts().all(is_plain_name) && file.canonicalize().ok()? == file && file.is_file();
             tokio::fs::File::open((is_evidence && is_safe).then_some(file)?).await.ok()
@@ -222,7 +222,7 @@ impl Source {
         Ok(Body::from_stream(ReaderStream::new(file)))
     }
 
-    /// A file of a target.
+    /// Opens one of a target's result files, such as `e2e.log`.
     pub(super) async fn file(&self, run: &str, target: u32, name: &str) -> Result<Body, Error> {
         let not_found = || Error::input(format!("run {run} has no such file"));
         if !TARGET_FILES.contains(&name) {
@@ -233,7 +233,7 @@ impl Source {
                 let request =
                     FetchRequest { run: client.run, target: Some(target), file: name.to_owned() };
                 let mut chunks = client.results.fetch(request).await?.into_inner();
-                // An error can only become a page before the answer has begun.
+                // Read the first chunk now: once the response has started, an error can no longer become an error page.
                 let first = futures::stream::iter(chunks.message().await?.map(Ok));
                 Ok(Body::from_stream(first.chain(chunks).map_ok(|chunk| chunk.data)))
             }
@@ -269,7 +269,7 @@ fn log_from_files(directory: &RunDirectory, log_filter: &LogPageFilter) -> Resul
     Ok(tail)
 }
 
-/// An empty log, and its lines from the beginning.
+/// Returns an empty [`Tail`], and a stream of the log's lines from the start.
 pub(super) async fn open_log(
     results: &ResultsClient<Endpoints>,
     run: &str,

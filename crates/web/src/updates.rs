@@ -1,5 +1,5 @@
-//! Pages that change, as server-sent events: `parts` has the parts that have changed, `problem` says why nothing
-//! is known, and `stopped` is the last one.
+//! Streams live page updates as server-sent events. A `parts` event carries the HTML fragments that changed, `problem`
+//! reports an error, and `stopped` ends the stream.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -30,7 +30,7 @@ use crate::pages::{Document, run, runs};
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 const LONG_UPDATE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// What a page is about.
+/// Identifies a live page.
 #[derive(Clone)]
 pub(super) enum LivePage {
     Runs,
@@ -38,7 +38,7 @@ pub(super) enum LivePage {
     Log(String, LogPageFilter),
 }
 
-/// The page as it is now or, if the browser asks for events, its updates.
+/// Responds with the current page or, if the browser accepts an event stream, with its updates.
 pub(super) async fn respond(
     website: Arc<Website>,
     headers: &HeaderMap,
@@ -75,7 +75,7 @@ async fn document(website: &Arc<Website>, live_page: &LivePage) -> Result<Docume
         LivePage::Runs => {
             let mut runs = Vec::new();
             for RunListEntry { summary, .. } in website.source.list_runs().await? {
-                // The list is there without the progress, too.
+                // If the live progress is unavailable, list the run without it.
                 let is_running = matches!(summary.state, RunState::Running | RunState::Cancelling);
                 let live = is_running
                     .then(|| timeout(UPDATE_INTERVAL, website.source.summary(&summary.status.run)));
@@ -106,14 +106,14 @@ fn event(name: &str, data: &Value) -> Event {
     Event::default().event(name).data(data.to_string())
 }
 
-/// One open page.
+/// The state of one browser's event stream.
 struct Watcher {
     website: Arc<Website>,
     live_page: LivePage,
     log: Option<LogFollower>,
     /// The summary and the page of a run that is not running, so that its reports are read only once.
     cached_final_page: Option<(Summary<'static>, Document)>,
-    /// What the browser has.
+    /// The parts that the browser has received.
     sent: BTreeMap<&'static str, String>,
     interval: Duration,
 }
@@ -123,7 +123,7 @@ impl Watcher {
         let started_at = Instant::now();
         let document = self.document().await;
         let is_settled = document.as_ref().is_ok_and(|document| document.is_settled);
-        // What takes long to find out is asked less often.
+        // Pages that are slow to render are updated less often.
         self.interval = if is_settled {
             LONG_UPDATE_INTERVAL
         } else {

@@ -1,4 +1,5 @@
-//! The audit webhook: a server to which API servers post lists of audit events, for API coverage. It serves no data.
+//! The audit webhook: an HTTP server to which API servers post lists of audit events. The events show which API
+//! endpoints the tests cover. The webhook serves no data.
 
 use std::convert::Infallible;
 use std::io;
@@ -29,7 +30,7 @@ const MAX_CONCURRENT_REQUESTS: usize = 3;
 /// How long a list may take to arrive. API servers give up after the same time.
 const BODY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why a list is not taken. API servers write this into their log.
+/// The status and message for a rejected event list. API servers log them.
 pub type Refusal = (StatusCode, String);
 
 /// The webhook cannot listen.
@@ -38,15 +39,15 @@ pub enum WebhookError {
     /// Other hosts could reach the webhook without TLS.
     #[error("{address} is not a loopback address, expected --ca, --cert, and --key")]
     NeedsTls {
-        /// Where it should listen.
+        /// The listen address.
         address: SocketAddr,
     },
     /// The address cannot be used.
     #[error("cannot listen for audit events on {address}")]
     Bind {
-        /// Where it should listen.
+        /// The listen address.
         address: SocketAddr,
-        /// What the system says.
+        /// The OS error.
         source: io::Error,
     },
 }
@@ -60,7 +61,7 @@ pub struct Webhook {
     _server: JoinSet<()>,
 }
 
-/// A list of events. Its sender waits for the answer.
+/// A received list of audit events. The API server waits until [`Delivery::answer`] is called.
 #[derive(Debug)]
 pub struct Delivery {
     /// The path that the list was posted to.
@@ -70,7 +71,7 @@ pub struct Delivery {
     reply: oneshot::Sender<Result<(), Refusal>>,
 }
 
-/// What all connections share.
+/// The state shared by all connections.
 struct RequestHandler {
     deliveries: mpsc::Sender<Delivery>,
     permits: Semaphore,
@@ -82,7 +83,7 @@ struct RequestHandler {
 // === impl Webhook ===
 
 impl Webhook {
-    /// Begins to listen. `warn` is told of the first request that is refused.
+    /// Starts listening. `warn` is called for the first rejected request.
     ///
     /// # Errors
     /// When the address cannot be used, or other hosts could reach it without TLS.
@@ -114,7 +115,7 @@ impl Webhook {
 }
 
 impl Delivery {
-    /// Tells the sender whether the events were taken.
+    /// Tells the API server whether the events were accepted.
     pub fn answer(self, result: Result<(), Refusal>) {
         let _ = self.reply.send(result);
     }
@@ -137,7 +138,7 @@ async fn serve(mut incoming: Incoming, handler: Arc<RequestHandler>) {
         connections.spawn(async move {
             let mut server = auto::Builder::new(TokioExecutor::new());
             server.http1().timer(TokioTimer::new()).header_read_timeout(4 * BODY_TIMEOUT);
-            // Lists that wait for a permit must not use up the window of those that are being read.
+            // Requests that wait for a permit must not exhaust the flow-control window of those being read.
             server
                 .http2()
                 .max_concurrent_streams(16)

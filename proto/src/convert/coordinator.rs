@@ -1,4 +1,4 @@
-//! Messages from the coordinator.
+//! Converts the coordinator's messages to workers between model and protobuf types.
 
 use std::time::Duration;
 
@@ -41,7 +41,7 @@ impl From<CoordinatorMessage> for wire::CoordinatorMessage {
             CoordinatorMessage::CleanUp { run, process } => Kind::CleanUp((run, process).into()),
             CoordinatorMessage::Forget { run } => Kind::Forget(run.0),
         };
-        // The numbers are set by the link that sends it.
+        // The sequence and acknowledgement numbers are set when the message is sent.
         Self { kind: Some(kind), ..Self::default() }
     }
 }

@@ -1,4 +1,5 @@
-//! The inventory of a worker's processes.
+//! Converts a worker's inventory (its list of suite processes) between model and protobuf types. A
+//! `wire::StandingProcess` is one inventory entry, and its `told` field holds the events that the process has reported.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Readings of workers.
+//! Converts workers' load measurements between model and protobuf types. The `room` field is the cluster's capacity.
 
 use std::time::Duration;
 

@@ -1,4 +1,5 @@
-//! Ids, states, and facts, which both directions of the worker link use.
+//! Converts the ids, states, and session facts (such as the `BeforeSuite` result) that both coordinator and worker
+//! messages contain.
 
 use std::time::Duration;
 

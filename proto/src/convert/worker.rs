@@ -1,4 +1,4 @@
-//! Messages from workers.
+//! Converts workers' messages to the coordinator between model and protobuf types.
 
 use multibeam_model::incident::OutputCut;
 use multibeam_model::link::{
@@ -51,7 +51,7 @@ impl From<WorkerMessage> for wire::WorkerMessage {
                 processes: processes.into_iter().map(Into::into).collect(),
             }),
         };
-        // The numbers are set by the link that sends it.
+        // The sequence and acknowledgement numbers are set when the message is sent.
         Self { kind: Some(kind), ..Self::default() }
     }
 }

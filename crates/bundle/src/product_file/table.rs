@@ -1,4 +1,4 @@
-//! The product file as a table of keys.
+//! The schema of the product file, which describes a product to certify: its keys and their validation rules.
 
 use multibeam_conformance::Minor;
 use multibeam_conformance::product::{TYPES, has_host, is_email, is_url, non_vector_extension};
@@ -12,7 +12,7 @@ pub struct FieldInfo {
     pub name: &'static str,
     /// Whether PRODUCT.yaml must have it.
     pub needed: bool,
-    /// What it means.
+    /// The help text of the field.
     pub doc: &'static str,
     kind: FieldKind,
 }
@@ -113,7 +113,7 @@ const fn field(name: &'static str, needed: bool, kind: FieldKind, doc: &'static 
     FieldInfo { name, needed, doc, kind }
 }
 
-/// The fields as keys. With `enforce_required`, those that PRODUCT.yaml needs are required; without it, none is.
+/// Converts [`FIELDS`] to schema keys. Without `enforce_required`, all of them are optional.
 const fn keys(enforce_required: bool) -> [Field; FIELDS.len()] {
     let mut keys = [const { optional("", Ty::Bool, "") }; FIELDS.len()];
     let mut index = 0;
@@ -284,7 +284,7 @@ fn is_minor(text: &str) -> bool {
     Minor::of_directory(text).is_some()
 }
 
-/// A name that is the same on every file system, and in the title of a pull request.
+/// Whether a directory name is safe on every file system, and in the title of a pull request.
 pub(crate) fn is_directory_name(text: &str) -> bool {
     let plain = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
     text.len() <= 63

@@ -1,5 +1,5 @@
-//! Submissions are verified, whatever a run and a product file contain. Any single thing that is then
-//! removed, renamed, or changed is found.
+//! Property tests: generated submissions pass verification for any run and product file, and any single removal,
+//! rename, or change afterwards is detected.
 
 use std::fs;
 use std::sync::OnceLock;

@@ -1,4 +1,4 @@
-//! Runs in a results directory, and submissions made from them.
+//! Test fixtures: runs in a results directory, and submissions generated from them.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! The texts of a submission, and which targets become submissions.
+//! Tests for the generated texts of a submission, and for mapping targets to submissions.
 
 use multibeam_conformance::product::Product;
 use multibeam_fixtures::run_json::{run_json, target};

@@ -1,4 +1,4 @@
-//! The client for web servers. It trusts the CAs of this host, and uses the proxies of the environment.
+//! The HTTP client for online checks. It trusts this host's CAs, and uses the environment's proxies.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use reqwest::{Client, ClientBuilder, RequestBuilder, Response};
 /// How long one URL may take, with all its redirects.
 pub(super) const URL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Requests for one URL: the bot gives up at the tenth redirect.
+/// The CNCF's verification bot gives up at the tenth redirect.
 const MAX_REQUESTS_PER_URL: usize = 10;
 
 /// The settings of the client.

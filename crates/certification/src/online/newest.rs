@@ -1,4 +1,4 @@
-//! Asking Kubernetes which of its releases is the newest.
+//! Fetches the newest stable Kubernetes release from dl.k8s.io.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -20,7 +20,7 @@ const MAX_BODY_BYTES: usize = 4 << 10;
 /// The newest release of Kubernetes.
 ///
 /// # Errors
-/// When it is not known.
+/// If the request fails, or the response is not a version.
 pub(crate) async fn newest_release() -> Result<Minor, Error> {
     let client = http_client_builder().build().or_fail(ErrorKind::Environment)?;
     fetch_newest_release_from(&client, STABLE_URL, URL_TIMEOUT).await

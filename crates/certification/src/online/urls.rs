@@ -1,5 +1,5 @@
-//! Whether the URLs of a PRODUCT.yaml lead somewhere, as the CNCF's bot finds out: by a HEAD request, with
-//! redirects followed. Unlike the bot, it verifies certificates.
+//! Checks the URLs of a PRODUCT.yaml as the CNCF's bot does: with a HEAD request, following redirects. Unlike the bot,
+//! it verifies certificates.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use reqwest::{Client, header};
 
 use super::client::{URL_TIMEOUT, header_text, http_client_builder, send_following_redirects};
 
-/// Asks for each URL once, one after the other.
+/// Requests each URL once, sequentially.
 ///
 /// # Errors
 /// When the system's certificates cannot be read.
@@ -19,7 +19,7 @@ pub(crate) async fn check_urls(urls: BTreeSet<String>) -> reqwest::Result<LinkRe
     Ok(check_urls_with(&http_client_builder().build()?, urls, URL_TIMEOUT).await)
 }
 
-/// Asks for each URL with `client`, with a time limit for each.
+/// Like [`check_urls`], with a given client and timeout per URL.
 pub(super) async fn check_urls_with(
     client: &Client,
     urls: BTreeSet<String>,

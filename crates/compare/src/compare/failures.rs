@@ -1,4 +1,4 @@
-//! Failing specs, in groups, and specs that failed in earlier runs.
+//! Groups the failing specs of a comparison, and finds the specs that failed in earlier runs.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,14 +10,14 @@ use crate::explain::{Explainer, Explanation};
 use crate::history::FailureTrend;
 use crate::message::{cut, normalise, without_colours};
 
-/// How many bytes of a message are shown. The reports have all of it.
+/// Longer messages are truncated. The test reports have the full text.
 const MAX_MESSAGE_BYTES: usize = 4 << 10;
 
-/// What the specs of a group have in common: the targets where they fail and where they pass, and the
-/// message.
+/// The failing targets, the passing targets, and the normalized message that a group's specs share.
 type GroupKey = (TargetSet, TargetSet, String);
 
-/// All failing specs in groups, how many of them fail only in some targets, and how many in all.
+/// Returns the groups of failing specs, the number of specs that fail in only some targets, and the number that fail in
+/// all.
 pub(super) fn group_failing_specs(
     table: &OutcomeTable<'_>,
     labels: &[BTreeMap<String, String>],
@@ -61,7 +61,7 @@ pub(super) fn group_failing_specs(
     (groups, differing, everywhere)
 }
 
-/// The most frequent message of a failing spec, first normalised and then as it was; and the spec.
+/// Returns the most frequent failure message in normalized and in original form, and the spec's entry.
 fn failing_spec(table: &OutcomeTable<'_>, test: &Test<'_>) -> (String, String, FailingSpec) {
     let mut message_counts: BTreeMap<String, (usize, &str)> = BTreeMap::new();
     let mut states = BTreeSet::new();
@@ -91,7 +91,7 @@ fn display_message(message: &str) -> String {
     format!("{}{ellipsis}", without_colours(start).trim_end())
 }
 
-/// Specs that pass now, but failed in an earlier run or needed further attempts.
+/// Specs that pass now, but failed in an earlier run or needed retries.
 pub(super) fn unstable_specs(table: &OutcomeTable<'_>) -> Vec<UnstableSpec> {
     let if_unstable = |test: &Test<'_>| {
         let history = table.history(test, &test.passing).into_iter();

@@ -1,4 +1,4 @@
-//! The table behind a comparison: each test with its outcome in each target.
+//! The table behind a comparison of test results: each test with its outcome in each target (configuration under test).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +12,16 @@ use crate::bits::TargetSet;
 use crate::history::{FailureTrend, SpecRunResult, classify_trend};
 use crate::input::{Outcome, Run, Target};
 
-/// Targets and tests.
+/// A matrix of outcomes, with one row per test and one column per target.
 pub(super) struct OutcomeTable<'a> {
     pub(super) runs: Vec<&'a Run>,
     pub(super) earlier_runs: Vec<&'a Run>,
-    /// By run and name.
+    /// Sorted by run and name.
     targets: Vec<(&'a Run, &'a Target)>,
     pub(super) target_ids: Vec<String>,
     /// For each target, the same target in earlier runs, by its index in [`Test::earlier`].
     earlier_instances: Vec<Vec<(&'a Run, usize)>>,
-    /// How many tests passed in each target, and in each of the earlier runs.
+    /// How many tests passed in each compared target (`[0]`), and in each target of the earlier runs (`[1]`).
     passed_counts: [Vec<usize>; 2],
     /// Tests with a result in at least one target, by name.
     pub(super) tests: Vec<Test<'a>>,
@@ -29,9 +29,9 @@ pub(super) struct OutcomeTable<'a> {
 
 /// A test and its outcome in each target. Its name can differ between targets.
 pub(super) struct Test<'a> {
-    /// Its newest name.
+    /// The test's newest name.
     pub(super) name: &'a str,
-    /// Its other names in the targets.
+    /// The other names that the test has in the targets.
     pub(super) other_names: BTreeSet<&'a str>,
     /// The targets where it fails.
     pub(super) failing: TargetSet,
@@ -39,7 +39,7 @@ pub(super) struct Test<'a> {
     pub(super) passing: TargetSet,
     outcomes: Vec<Option<&'a Outcome>>,
     earlier: Vec<Option<&'a Outcome>>,
-    /// Whether it is a spec, or a suite node that failed.
+    /// True for a spec, and for a suite node that failed.
     is_counted: bool,
 }
 
@@ -186,8 +186,8 @@ fn targets_of<'a>(runs: &[&'a Run]) -> Vec<(&'a Run, &'a Target)> {
     targets
 }
 
-/// Whether both are the same target. They have the same name, or both are the only target of another tool's
-/// results, which is named after its run.
+/// Two targets are the same if they have the same name, or if each is the only target of another tool's results. Such a
+/// target is named after its run.
 fn is_same_target(left: &(&Run, &Target), right: &(&Run, &Target)) -> bool {
     let is_named_after_run = |(run, target): &(&Run, &Target)| run.id == target.name;
     left.1.name == right.1.name || is_named_after_run(left) && is_named_after_run(right)

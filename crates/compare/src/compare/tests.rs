@@ -1,4 +1,4 @@
-//! Outcomes are compared, counted, and grouped, and their order makes no difference.
+//! Tests that outcomes are compared, counted, and grouped, regardless of their order.
 
 use multibeam_model::outcome::SpecState;
 use proptest::prelude::*;

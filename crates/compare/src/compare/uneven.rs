@@ -1,5 +1,5 @@
-//! Specs with a result in only some of the targets: different versions have different specs, and some
-//! specs skip themselves.
+//! Finds specs with a result in only some of the compared targets (configurations under test). Suite versions have
+//! different specs, and some specs skip themselves.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -8,7 +8,8 @@ use super::PartiallyRunSpecs;
 use super::table::OutcomeTable;
 use crate::bits::TargetSet;
 
-/// Groups the specs that lack a result in some targets by the targets where they have one, the largest group first.
+/// Finds the specs that lack a result in some targets, and groups them by the targets where they ran. The largest group
+/// comes first.
 pub(super) fn partially_run_specs(table: &OutcomeTable<'_>) -> Vec<PartiallyRunSpecs> {
     let mut by_targets: BTreeMap<TargetSet, Vec<String>> = BTreeMap::new();
     let mut tested = TargetSet::empty(table.target_count());

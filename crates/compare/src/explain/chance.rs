@@ -1,16 +1,16 @@
-//! How likely it is that an explanation is a coincidence.
+//! Estimates how likely it is that labels match a set of failing targets by coincidence.
 
 use std::collections::BTreeSet;
 
 use super::term::EquivalentTerms;
 use crate::bits::TargetSet;
 
-/// How many sets of targets are counted at most.
+/// Maximum number of target sets to enumerate.
 const MAX_SETS: usize = 100_000;
 
-/// The fraction of all possible sets of `failing_count` out of `target_count` targets that conditions with at most
-/// `max_terms` terms could explain. Near 0, a coincidence is unlikely. At 1, labels can explain any set, so an
-/// explanation means nothing. `None` if there are too many terms to count.
+/// Considers all ways in which `failing_count` of `target_count` targets could fail, and returns the fraction that a
+/// label condition with at most `max_terms` terms could explain. Near 0, a coincidence is unlikely. At 1, labels can
+/// explain any pattern, so an explanation means nothing. `None` if there are too many combinations to count.
 pub(super) fn coincidence_probability(
     choices: &[EquivalentTerms],
     max_terms: usize,

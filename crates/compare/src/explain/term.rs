@@ -1,4 +1,4 @@
-//! Statements about the labels of a target.
+//! Terms: predicates on a target's labels, such as `cni=cilium`, from which explanations are built.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -8,53 +8,52 @@ use serde::Serialize;
 
 use crate::bits::TargetSet;
 
-/// Most values in a term.
+/// Maximum number of values in a [`LabelPredicate::OneOf`].
 const MAX_VALUES: usize = 4;
 
-/// A statement about a label.
+/// A predicate on one label.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Term {
     /// The label's key.
     pub key: String,
-    /// The statement about its value.
+    /// The predicate on the label's value.
     #[serde(flatten)]
     pub test: LabelPredicate,
 }
 
-/// A statement about the value of a label. Earlier ones are preferred.
+/// A predicate on the value of a label. Earlier variants are preferred.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase", tag = "test", content = "value")]
 pub enum LabelPredicate {
-    /// It is this value.
+    /// The label has this value.
     Is(String),
     /// There is no such label.
     Missing,
-    /// It is this version or an older one.
+    /// The value is this version or an older one.
     AtMost(String),
-    /// It is this version or a newer one.
+    /// The value is this version or a newer one.
     AtLeast(String),
-    /// It is another value, or missing.
+    /// The label has another value, or is missing.
     IsNot(String),
     /// There is such a label.
     Present,
-    /// It is one of these values.
+    /// The label has one of these values.
     OneOf(Vec<String>),
 }
 
-/// Terms that are true of the same targets.
+/// One choice in the search for a condition: all terms that match the same targets.
 #[derive(Clone, Debug)]
 pub(super) struct EquivalentTerms {
-    /// The best one first.
+    /// Sorted best first.
     pub(super) terms: Vec<Term>,
-    /// The targets of which they are true.
+    /// The targets that the terms match.
     pub(super) targets: TargetSet,
 }
 
 /// The values of a label, and the targets that have them; `None` stands for targets without the label.
 type TargetsByValue<'a> = BTreeMap<Option<&'a str>, TargetSet>;
 
-/// A term and its targets, after the two numbers by which terms are sorted: its rank, and how many values
-/// its label has.
+/// A term's rank, the number of values of its label, the term, and its targets. The two numbers are the sort key.
 type RankedTerm = (usize, usize, Term, TargetSet);
 
 // === impl EquivalentTerms ===
@@ -70,7 +69,7 @@ impl EquivalentTerms {
 // === impl LabelPredicate ===
 
 impl LabelPredicate {
-    /// The rank of a statement. Simple ones have a low rank, and are preferred.
+    /// Simple predicates have a low rank, and are preferred.
     fn rank(&self) -> usize {
         match self {
             Self::Is(_) => 0,
@@ -97,9 +96,9 @@ impl fmt::Display for Term {
     }
 }
 
-/// All terms that are true of some of the targets in `tested`, but not of all, the best first. Lists of values
-/// are included only if they cover all of `failing`, and each value belongs to more than one target.
-/// Otherwise a list could name any set of targets.
+/// All terms that match some but not all of the targets in `tested`, the best first. Lists of values are included only
+/// if they cover all of `failing`, and each value belongs to more than one target. Otherwise a list could name any set
+/// of targets.
 pub(super) fn candidate_terms(
     labels: &[&BTreeMap<String, String>],
     keys: &[String],
@@ -136,7 +135,7 @@ pub(super) fn candidate_terms(
     let mut existing: BTreeMap<TargetSet, usize> = BTreeMap::new();
     for (_, _, term, targets) in ranked {
         match existing.get(&targets) {
-            // The same statement about the same label: if it has two values, "is one" and "is not the other".
+            // Redundant: for a label with two values, "is one" is the same as "is not the other".
             Some(&index)
                 if choices[index].terms.iter().any(|existing| existing.key == term.key) => {}
             Some(&index) => choices[index].terms.push(term),

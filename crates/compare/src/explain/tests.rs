@@ -1,4 +1,4 @@
-//! Tests the search with known causes, and compares it with an oracle that tries everything.
+//! Tests the search for explanations on known causes, and against a brute-force oracle.
 
 use std::collections::BTreeSet;
 

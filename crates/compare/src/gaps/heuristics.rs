@@ -1,13 +1,14 @@
-//! Guesses about results that do not say what they were meant to have: those of other tools, and of Multibeam before
-//! version 0.6. A run with a [record](Recorded) needs none, except for a selection that was typed as flags.
+//! Heuristics that detect truncated runs and reruns. They are needed for results that do not record which specs were
+//! meant to run: results of other tools, and of Multibeam before 0.6. A run with [`TargetRunMetadata`] needs them only
+//! if its specs were selected by flags.
 
 use multibeam_reader::recorded::{MatrixScope, TargetRunMetadata};
 use multibeam_reader::trend::Rules;
 
 use super::{Rerun, RunCoverage, TargetTimeline};
 
-/// The usual number of tests, if a run has less than half as many. `earlier_sizes` has the sizes of earlier runs, the newest
-/// first. Only the recent ones count, because a selection may become smaller for good.
+/// Returns the usual number of tests if a run has less than half as many. `earlier_sizes` is sorted newest first. Only
+/// recent runs count, because a selection may shrink permanently.
 #[must_use]
 pub fn usual_size_if_truncated(
     size: usize,
@@ -25,8 +26,8 @@ fn is_from_run_file_or_merge(recorded: &TargetRunMetadata) -> bool {
     recorded.run_file.is_some() || recorded.scope == MatrixScope::Merged
 }
 
-/// The runs without those in which another focus selects less than half of the usual specs, and the newest run if it is
-/// such a one. A focus that stays for as many runs as make a failure steady is the new selection.
+/// Filters out reruns: runs in which a different focus selects less than half of the usual specs. Also returns the
+/// newest run if it is a rerun. A focus that persists for `rules.failures` runs becomes the usual selection.
 pub(super) fn without_reruns<'t, 'a>(
     timeline: &'t TargetTimeline<'a>,
     rules: &Rules,

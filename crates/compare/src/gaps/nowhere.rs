@@ -1,4 +1,4 @@
-//! Finds the specs that are selected, and run in no target.
+//! Finds the specs that are selected but run in no target (configuration under test).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +9,8 @@ use super::StoppedSpecGroup;
 use super::reasons::{SkipMatchers, group_by_reason};
 use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
 
-/// The specs that skip themselves, or that a target's own skip takes out of the common selection, and that have a
-/// result in none of these runs. Those that have `stopped` are named already.
+/// The specs that have a result in none of `newest_runs`, because they skip themselves or a per-target skip excludes
+/// them. Specs in `stopped` are omitted, because they are already reported as having stopped running.
 pub(super) fn find_specs_run_nowhere(
     newest_runs: &[&RunCoverage<'_>],
     stopped: &[StoppedSpecGroup],
@@ -25,7 +25,8 @@ pub(super) fn find_specs_run_nowhere(
     });
     let canonical_names = same_tests(lists);
     let selected = newest_runs.iter().flat_map(|run| &run.selected);
-    // One that its run did not get to might have run.
+    // Only a spec that skipped itself counts as not running. A spec that the run never reached might otherwise have
+    // run.
     let ran = selected.filter(|(_, outcome)| {
         !matches!(outcome, SelectedOutcome::NoResult(NoResultCause::Skipped(_)))
     });
@@ -50,7 +51,8 @@ pub(super) fn find_specs_run_nowhere(
     group_by_reason(joined.iter().map(|(name, reason)| (*name, reason.as_str())))
 }
 
-/// The specs of the common selection that do not run in one target, with their reasons.
+/// The specs that the filters shared by all targets select, but that are skipped in this run's target, each with its
+/// reason.
 fn skipped_in_target<'a>(run: &'a RunCoverage<'_>) -> Vec<(&'a str, String)> {
     let mut skipped =
         Vec::from_iter(run.selected.iter().filter_map(|(name, outcome)| match outcome {

@@ -1,4 +1,4 @@
-//! Groups specs by why they did not run, and finds the skip that leaves one out.
+//! Groups specs by why they did not run, and finds the skip pattern that excludes a spec.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use multibeam_reader::roster::{
 
 use crate::message::normalise;
 
-/// The specs of a run that skipped themselves, by their reasons.
+/// The specs that skipped themselves, grouped by reason. `roster` lists all specs of a run.
 #[must_use]
 pub fn skipped_by_reason(roster: &Roster) -> Vec<SkippedSpecs> {
     group_by_reason(roster.no_result_causes.iter().filter_map(|(name, cause)| match cause {
@@ -34,7 +34,7 @@ pub(super) fn group_by_reason<'a>(
     groups
 }
 
-/// One text for reasons that are alike.
+/// One text that represents several similar reasons.
 pub(super) fn representative_reason<'a>(mut reasons: impl Iterator<Item = &'a str>) -> String {
     let first = reasons.next().unwrap_or_default();
     if reasons.all(|reason| reason == first) {
@@ -44,10 +44,11 @@ pub(super) fn representative_reason<'a>(mut reasons: impl Iterator<Item = &'a st
     }
 }
 
-/// The skips of a run, each with the words for a spec that it matches.
+/// The skip patterns of a run, each with the description shown for specs that it matches.
 pub(super) struct SkipMatchers<'a> {
+    /// The per-target patterns, which have a reason in the run file.
     per_target: Vec<(SpecPatternMatcher<'a>, String)>,
-    /// The terms of all other patterns.
+    /// The `|`-separated terms of the skip patterns that all targets share.
     common: Vec<(SpecPatternMatcher<'a>, String)>,
 }
 
@@ -65,12 +66,12 @@ impl<'a> SkipMatchers<'a> {
         Self { per_target: per_target.collect(), common: common.collect() }
     }
 
-    /// The target's own skip that matches a spec.
+    /// Describes the per-target skip that matches a spec.
     pub(super) fn per_target_match(&self, name: &str) -> Option<&str> {
         first_match(&self.per_target, name)
     }
 
-    /// The other skip that matches a spec.
+    /// Describes the common skip that matches a spec.
     pub(super) fn common_match(&self, name: &str) -> Option<&str> {
         first_match(&self.common, name)
     }

@@ -1,4 +1,4 @@
-//! A run of a target with all specs of its suite.
+//! Records which specs of a suite ran in one run of a target, and why the others did not.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -6,44 +6,45 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_reader::recorded::TargetRunMetadata;
 use multibeam_reader::roster::{Filters, NoResultCause};
 
-/// What follows each name in a list.
+/// Terminates each name in a packed list.
 const SEPARATOR: char = '\0';
 
-/// A run of a target.
+/// The status of every spec of the suite in one run of a target.
 #[derive(Debug)]
 pub struct RunCoverage<'a> {
-    /// Its id.
+    /// The run's id.
     pub run: &'a str,
-    /// Its tests, sorted by name. Suite nodes are not among them.
+    /// The selected tests, sorted by name. Excludes suite nodes.
     pub selected: Vec<(&'a str, SelectedOutcome<'a>)>,
-    /// The specs that filters left out, [in one text](joined).
+    /// The specs that filters excluded, [packed into one string](pack_names).
     pub filtered: Cow<'a, str>,
-    /// The pending specs, [in one text](joined).
+    /// The pending specs, [packed into one string](pack_names).
     pub pending: Cow<'a, str>,
-    /// What has selected its specs.
+    /// The filters that selected the specs.
     pub filters: &'a Filters,
-    /// Whether it shows which tests were not selected, and which are gone. One that was cut short does not.
+    /// Whether the run is complete enough to show which tests were filtered out or removed.
     pub is_complete: bool,
-    /// What it has recorded, if it is a run of Multibeam.
+    /// The run's recorded metadata, if Multibeam ran it.
     pub recorded: Option<&'a TargetRunMetadata>,
-    /// For each spec that was held back, the failed one before it.
+    /// For each spec that was skipped after a failure in its Ordered container, the spec that failed.
     pub blockers: BTreeMap<&'a str, &'a str>,
 }
 
-/// What became of a selected test.
+/// The outcome of a selected test.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SelectedOutcome<'a> {
     /// It passed.
     Passed,
     /// It failed.
     Failed,
-    /// It failed, and its tool may list it only then.
+    /// It failed, and the tool that ran it may list only failed tests.
     FailedUnlisted,
-    /// It has no result.
+    /// It has no result, for this reason.
     NoResult(NoResultCause<&'a str>),
 }
 
-/// Names in one text. A suite has thousands that do not run, and night after night they are the same text.
+/// Packs names into one string. A suite has thousands of specs that do not run, and the string is usually the same from
+/// run to run.
 #[must_use]
 pub fn pack_names(names: &BTreeSet<String>) -> String {
     names.iter().fold(String::new(), |mut text, name| {
@@ -53,13 +54,13 @@ pub fn pack_names(names: &BTreeSet<String>) -> String {
     })
 }
 
-/// The names in a text of [`pack_names`].
+/// The names in a string from [`pack_names`].
 pub fn unpack_names(names: &str) -> impl Iterator<Item = &str> {
     names.split_terminator(SEPARATOR)
 }
 
 impl RunCoverage<'_> {
-    /// The names of all specs of its suite.
+    /// The names of all specs in the suite.
     pub(super) fn all_spec_names(&self) -> impl Iterator<Item = &str> {
         let selected = self.selected.iter().map(|(name, _)| *name);
         selected.chain(unpack_names(&self.filtered)).chain(unpack_names(&self.pending))

@@ -1,4 +1,5 @@
-//! Compares the runs that the reader gives, and finds their gaps.
+//! Compares the targets (configurations under test) of several runs, and finds their coverage gaps: specs that have
+//! stopped running, or run in no target.
 
 use std::collections::BTreeMap;
 
@@ -10,8 +11,8 @@ use super::{CoverageGaps, RunCoverage, SelectedOutcome, TargetTimeline, pack_nam
 use crate::compare::{CompareError, Comparison, compare};
 use crate::input::{Outcome, Target};
 
-/// Compares the targets of runs, of which the first `earlier_count` ones are only history. `allowed_labels` limits the labels that
-/// can explain something.
+/// Compares the targets of `all_runs`. The first `earlier_count` runs serve only as history. `allowed_labels` restricts
+/// the target labels that may be used to explain failures.
 ///
 /// # Errors
 /// As [`compare`].
@@ -34,7 +35,7 @@ pub fn compare_runs(
     let mut timelines: BTreeMap<&str, (bool, TargetTimeline<'_>)> = BTreeMap::new();
     for (index, (run, rosters)) in runs {
         for (target, (roster, is_complete)) in run.targets.iter().zip(rosters) {
-            // The only target of another tool's results is named after them.
+            // Another tool's results have a single target, which is named after the run.
             let key = if target.name == run.id { "" } else { &target.name };
             let empty_timeline = || (false, TargetTimeline { target: "", runs: Vec::new() });
             let (is_compared, timeline) = timelines.entry(key).or_insert_with(empty_timeline);
@@ -50,6 +51,7 @@ pub fn compare_runs(
     Ok((comparison, gaps))
 }
 
+/// Combines a target's outcomes with its roster, which also lists the specs that did not run.
 fn run_coverage<'a>(
     run: &'a str,
     target: &'a Target,

@@ -1,4 +1,4 @@
-//! Follows each spec that has run in a target through its later runs.
+//! Finds the specs that have stopped running in a target, by tracking each spec through the target's runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,37 +11,39 @@ use super::run_coverage::{RunCoverage, SelectedOutcome, unpack_names};
 use super::{NotRunCause, StoppedSpec, StoppedSpecGroup};
 use crate::message::normalise;
 
-/// A spec that has run, or was held back. Runs are named by their positions.
+/// A spec that has run, or was blocked by a failure in its Ordered container. Runs are identified by index.
 #[derive(Clone, Copy, Default)]
 struct TrackedSpec<'a> {
     first_run: Option<usize>,
     last_run: Option<usize>,
-    /// Its failures in a row up to that run.
+    /// Consecutive failures up to `last_run`.
     failures: usize,
-    /// Whether its tool would list it if it passed.
+    /// Whether the tool that ran the spec also lists it when it passes.
     is_listed_when_passing: bool,
     absence: Option<Absence<'a>>,
 }
 
+/// A stretch of runs in which a spec did not run.
 #[derive(Clone, Copy)]
 struct Absence<'a> {
     first_run: usize,
-    /// How many runs have shown that it does not run.
+    /// In how many runs the spec did not run.
     run_count: usize,
-    /// The newest of these runs, which gives `why` and `message`.
+    /// The newest run without the spec, from which `cause` and `message` come.
     newest: usize,
     cause: NotRunCause,
     message: &'a str,
 }
 
-/// The specs that a run has left out. Few runs need them, and the next run usually has the same.
+/// A lazily built index of a run's filtered and pending specs. Few runs need it, and the next run can usually reuse it.
 #[derive(Default)]
 struct ExcludedSpecCache<'a> {
     packed_names: [&'a str; 2],
     names: BTreeMap<&'a str, NotRunCause>,
 }
 
-/// The specs that ran in one of these runs, the oldest of which comes first, and no longer do.
+/// The specs that ran in one of `runs` (oldest first), and no longer do. `find_notes` looks up each spec's entry in the
+/// known-failures file.
 pub(super) fn find_stopped_specs(
     target: &str,
     runs: &[&RunCoverage<'_>],
@@ -63,7 +65,7 @@ pub(super) fn find_stopped_specs(
         |spec: &TrackedSpec<'_>| larger_runs.iter().any(|index| spec.is_removed_since(*index));
     let should_report =
         |name: &str, spec: &TrackedSpec<'_>, absence: &Absence<'_>| match absence.cause {
-            // A flake in an Ordered container is no loss, but a known failure is no flake.
+            // A flake in an Ordered container is not reported, but a known failure will keep blocking the spec.
             NotRunCause::HeldBack => {
                 absence.run_count >= rules.failures
                     || runs[absence.newest]
@@ -143,7 +145,7 @@ fn runs_before_suite_shrank(runs: &[&RunCoverage<'_>], specs: &[&TrackedSpec<'_>
 }
 
 impl TrackedSpec<'_> {
-    /// Whether it ran at the time of a run, and the suite no longer has it.
+    /// Whether the spec was still running as of `run`, and has since been removed from the suite.
     fn is_removed_since(&self, run: usize) -> bool {
         self.absence.is_some_and(|absence| absence.cause == NotRunCause::Gone)
             && (self.first_run..=self.last_run).contains(&Some(run))
@@ -199,8 +201,8 @@ fn track_specs<'a>(runs: &[&'a RunCoverage<'_>]) -> BTreeMap<&'a str, TrackedSpe
     tracked
 }
 
-/// Gives the specs that a run seems to lack the names that they have in its release. The whole suites are compared,
-/// because a spec that both have is no new name of another.
+/// Updates the names of tracked specs that seem to be missing from `run`, but were only renamed. The complete old and
+/// new suites are compared, so that an already existing spec is never mistaken for a renamed one.
 fn apply_renames<'a>(
     tracked: &mut BTreeMap<&'a str, TrackedSpec<'a>>,
     missing: &[&'a str],
@@ -221,7 +223,7 @@ fn apply_renames<'a>(
 impl<'a> ExcludedSpecCache<'a> {
     fn cause(&mut self, run: &'a RunCoverage<'_>, name: &str) -> Option<NotRunCause> {
         let texts = [&*run.filtered, &*run.pending];
-        // Comparing the places saves comparing megabytes for each name.
+        // Comparing pointers avoids comparing megabytes of text for each name.
         let is_same_pointer =
             self.packed_names.iter().zip(texts).all(|(cached, text)| std::ptr::eq(*cached, text));
         if !is_same_pointer && self.packed_names != texts {

@@ -1,4 +1,4 @@
-//! The rules, each with a few nights.
+//! Tests each rule for coverage gaps on a short sequence of runs.
 
 use std::collections::BTreeSet;
 

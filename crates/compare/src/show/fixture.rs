@@ -7,7 +7,6 @@ use multibeam_model::outcome::SpecState;
 use crate::compare::{Comparison, compare};
 use crate::input::{Outcome, Run, Target};
 
-/// A spec that fails with IPVS.
 const IPVS_FAILING_SPEC: &str = "[sig-network] Services should serve [Conformance]";
 
 fn failed(message: &str) -> Outcome {
@@ -56,7 +55,7 @@ pub(crate) fn run(night: i64) -> Run {
     Run { id: format!("night-{night}"), started: night, targets }
 }
 
-/// The last night, and the two before it.
+/// Compares the last nightly run, with the two before it as history.
 pub(crate) fn nightly() -> Comparison {
     compare(&[run(2)], &[run(0), run(1)], None).unwrap()
 }

@@ -1,4 +1,4 @@
-//! Writes what did not run. Comparisons and grids show it in the same words.
+//! Renders coverage gaps (specs that did not run) as text, Markdown, and HTML, for both `compare` and `grid`.
 
 use std::fmt::Write as _;
 
@@ -16,13 +16,13 @@ use crate::gaps::{CoverageGaps, NotRunCause, Rerun, StoppedSpec, StoppedSpecGrou
 /// How many groups of each kind are listed outside of JSON.
 const MAX_GROUPS: usize = 30;
 
-/// How many specs of a group a terminal lists, and a page shows at once.
+/// How many specs of a group are listed in a terminal, or shown unfolded in HTML.
 const MAX_PREVIEW_SPECS: usize = 3;
 
 /// How many specs of a group are listed in Markdown.
 const MAX_MARKDOWN_SPECS: usize = 20;
 
-/// How many specs of a group are listed on a page.
+/// How many specs of a group are listed in HTML.
 const MAX_HTML_SPECS: usize = 500;
 
 /// `18 specs have stopped running in ipvs`.
@@ -67,7 +67,7 @@ fn spec_label(spec: &StoppedSpec) -> String {
     }
 }
 
-/// The reason of a group, also if its specs gave none.
+/// The skip reason of a group, or a placeholder if its specs gave none.
 #[must_use]
 pub fn reason(group: &SkippedSpecs) -> &str {
     if group.reason.is_empty() { "no reason is given" } else { &group.reason }
@@ -91,7 +91,7 @@ fn overflow_note(total: usize, shown: usize, noun: &str) -> Option<String> {
     })
 }
 
-/// The lines for a terminal. Each part begins with an empty one.
+/// The lines for a terminal. Each section starts with an empty line.
 #[must_use]
 pub fn terminal_lines(gaps: &CoverageGaps) -> Vec<Line> {
     let mut out = Vec::new();
@@ -179,7 +179,8 @@ pub fn markdown(gaps: &CoverageGaps) -> String {
     out
 }
 
-/// A card for each group of specs that have stopped running: for the losses, or for the others.
+/// A card for each group of specs that have stopped running. `are_losses` selects either the groups that fail a strict
+/// CI gate (`multibeam grid --gate`), or the other groups.
 #[must_use]
 pub fn stopped_spec_cards(gaps: &CoverageGaps, are_losses: bool) -> Markup {
     let groups = Vec::from_iter(
@@ -201,7 +202,7 @@ pub fn stopped_spec_cards(gaps: &CoverageGaps, are_losses: bool) -> Markup {
     }
 }
 
-/// All of a page that is no loss: what is accepted or gone, what runs nowhere, and the skips of each target.
+/// The HTML for gaps that do not fail a gate: accepted or removed specs, specs that run nowhere, and per-target skips.
 #[must_use]
 pub fn informational_gaps(gaps: &CoverageGaps) -> Markup {
     let skips = html! {
@@ -227,7 +228,7 @@ pub fn informational_gaps(gaps: &CoverageGaps) -> Markup {
     }
 }
 
-/// Each reason with the number of its specs, which a click shows.
+/// An expandable list of specs for each skip reason.
 #[must_use]
 pub fn skipped_specs_html(groups: &[SkippedSpecs]) -> Markup {
     html! {

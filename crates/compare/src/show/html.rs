@@ -1,4 +1,4 @@
-//! Writes a comparison as a single page, which works without other files, a network, or scripts.
+//! Renders a comparison as a self-contained HTML page, which needs no other files, network, or scripts.
 
 #[cfg(test)]
 mod tests;
@@ -15,13 +15,13 @@ use crate::compare::{Comparison, FailingSpec, Group};
 use crate::explain::Explanation;
 use crate::gaps::CoverageGaps;
 
-/// The whole page.
+/// Renders the comparison as HTML.
 #[must_use]
 pub fn page(comparison: &Comparison) -> String {
     page_with_gaps(comparison, &CoverageGaps::default())
 }
 
-/// Like [`page`], with what did not run.
+/// Like [`page`], with a section on the specs that did not run.
 #[doc(hidden)]
 #[must_use]
 pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
@@ -47,7 +47,7 @@ pub fn page_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {
         .render()
 }
 
-/// The table of all groups and targets.
+/// A table that shows in which targets (configurations under test) each group of failing specs fails.
 fn overview(comparison: &Comparison) -> Markup {
     if comparison.groups.is_empty() {
         return html! {};
@@ -122,7 +122,7 @@ fn group_card(group: &Group, number: usize) -> Markup {
         _ => State::Flaky,
     };
     let targets = |targets: &[String]| html! { (visible(&list(targets))) };
-    // The targets are not searched: every group names every target.
+    // The search filter ignores the target lists, because every group names every target.
     let content = html! {
         div data-find {
             p { (visible(&to_sentence(&sentences.support))) }

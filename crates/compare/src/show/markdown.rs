@@ -17,7 +17,7 @@ pub fn write(comparison: &Comparison) -> String {
     write_with_gaps(comparison, &CoverageGaps::default())
 }
 
-/// Like [`write()`], with what did not run.
+/// Like [`write()`], with sections on the specs that did not run.
 #[doc(hidden)]
 #[must_use]
 pub fn write_with_gaps(comparison: &Comparison, gaps: &CoverageGaps) -> String {

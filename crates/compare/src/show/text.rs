@@ -1,5 +1,5 @@
-//! Writes a comparison as lines for a terminal or a log. Callers choose the colour for each tone, and must
-//! escape control characters.
+//! Renders a comparison of test results as lines for a terminal or a log. Callers choose the colour for each [`Tone`],
+//! and must escape control characters.
 
 use multibeam_text::{Column, Table};
 
@@ -15,7 +15,7 @@ const MAX_GROUPS: usize = 30;
 /// How many lines of a message are shown.
 const MESSAGE_LINES: usize = 4;
 
-/// The meaning of a piece of text.
+/// The semantic style of a span of text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tone {
     /// Ordinary text.
@@ -32,7 +32,7 @@ pub enum Tone {
     Accent,
 }
 
-/// A line in pieces.
+/// A line, as a sequence of styled spans.
 pub type Line = Vec<(Tone, String)>;
 
 /// The whole comparison.

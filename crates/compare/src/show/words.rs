@@ -1,4 +1,4 @@
-//! Sentences about explanations and histories, which all output formats share.
+//! The wording of a comparison's explanations and spec histories, shared by all output formats.
 
 pub use multibeam_text::count;
 
@@ -9,14 +9,14 @@ use crate::history::FailureTrend;
 /// An explanation is called weak if its probability of being a coincidence is higher than this.
 const WEAK_THRESHOLD: f64 = 0.1;
 
-/// The sentences about a group.
+/// The explanation of a group of failures, in words.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Sentences {
     /// The explanation in a few words.
     pub headline: String,
-    /// What supports it.
+    /// The counts that support the explanation.
     pub support: String,
-    /// What contradicts or weakens it.
+    /// Counter-examples and caveats that weaken the explanation.
     pub against: Vec<String>,
 }
 
@@ -30,7 +30,7 @@ pub(super) fn describe_condition(condition: &Condition) -> String {
     condition.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ")
 }
 
-/// What was compared, on a single line.
+/// Describes the compared runs, targets, and specs on a single line.
 pub(super) fn describe_scope(comparison: &Comparison) -> String {
     let targets = count(comparison.targets.len(), "target");
     let specs = count(comparison.specs, "spec");
@@ -57,7 +57,7 @@ pub(super) fn describe_result(comparison: &Comparison) -> String {
     }
 }
 
-/// What explains the failures of a group.
+/// Puts the explanation of a group's failures into words.
 #[must_use]
 pub fn explanation(group: &Group) -> Sentences {
     let (failing, passing) = (group.failing.len(), group.passing.len());
@@ -147,13 +147,13 @@ fn all_or_only(number: usize, noun: &str) -> String {
     if number == 1 { format!("the only {noun}") } else { format!("all {}", count(number, noun)) }
 }
 
-/// How the failures of a spec compare with earlier runs, with a part for each kind; empty without such runs.
+/// Describes how a spec's failures compare with earlier runs, with one phrase per trend. Empty without earlier runs.
 #[must_use]
 pub fn history(spec: &FailingSpec) -> Vec<String> {
     describe_trends(&spec.history)
 }
 
-/// How a spec that passes now did in earlier runs, with a part for each kind of history.
+/// Describes the earlier results of a spec that passes now, with one phrase per trend.
 pub(super) fn unstable_history(spec: &UnstableSpec) -> Vec<String> {
     describe_trends(&spec.history)
 }

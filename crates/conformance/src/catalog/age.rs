@@ -1,4 +1,4 @@
-//! Tells whether Kubernetes has a newer release than the known lists of conformance tests.
+//! Detects whether Kubernetes has a release that is newer than the known lists of conformance tests.
 
 use std::fmt;
 
@@ -11,19 +11,19 @@ use crate::Minor;
 /// The day on which this file and the lists were last brought up to date.
 pub(super) const LAST_UPDATED: Date = date(2026, 12, 26);
 
-/// The newest release on that day. Its list need not be built in.
+/// The newest Kubernetes release as of [`LAST_UPDATED`]. Its list need not be built in.
 pub(super) const NEWEST_RELEASE: Minor = Minor::new(1, 38);
 
-/// The day on which it came out, by its schedule.
+/// The scheduled release date of [`NEWEST_RELEASE`].
 const NEWEST_RELEASE_DATE: Date = date(2026, 12, 16);
 
 /// Months between two minor releases.
 const RELEASE_CYCLE_MONTHS: i32 = 4;
 
-/// Days that a release may come sooner than that.
+/// How many days ahead of the release cycle a release may appear.
 const MAX_DAYS_EARLY: i32 = 14;
 
-/// The known lists lack the newest release.
+/// A warning that the known test lists do not cover the newest Kubernetes release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct OutdatedLists {
     /// The day on which the built-in lists were made.
@@ -33,18 +33,18 @@ pub struct OutdatedLists {
     pub newest: Minor,
     /// A release without a list.
     pub lacking: Minor,
-    /// Whether it is known that this release is out. If not, the date says that it may be.
+    /// Whether the release `lacking` is confirmed to be out. Otherwise it is only predicted from the date.
     pub known: bool,
 }
 
-/// Whether the built-in lists lack a release: `latest`, if the newest one is known, or else the next one,
-/// as soon as it may be out.
+/// Returns a warning if the built-in lists are outdated. They are compared with `latest` or, if that is `None`, with
+/// the next release once it is due.
 #[must_use]
 pub fn outdated(today: Date, latest: Option<Minor>) -> Option<OutdatedLists> {
     check_outdated(NEWEST_RELEASE, today, latest)
 }
 
-/// Like [`outdated`], for lists that reach up to the release `newest`.
+/// Returns a warning if a release after `newest` is out according to `latest` or, without `latest`, is due by `today`.
 pub(super) fn check_outdated(
     newest: Minor,
     today: Date,

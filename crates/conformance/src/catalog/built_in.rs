@@ -1,4 +1,4 @@
-//! The built-in lists. Each row is a test with the releases whose lists have it. Tests rarely change, so
+//! The built-in lists of conformance tests. Each row is a test and the releases that list it. Tests rarely change, so
 //! 23 lists take as much space as three.
 
 use std::sync::LazyLock;
@@ -27,12 +27,12 @@ fn rows() -> impl Iterator<Item = Row> {
 struct ReleaseRange {
     from: Minor,
     to: Minor,
-    /// The first patch release whose list does not have it any more.
+    /// The first patch release that no longer lists the test.
     dropped_in_patch: Option<u16>,
 }
 
-/// The tests of a release, each with the first patch release that does not require it any more. If the
-/// release has a patch release, these are only the tests that it requires.
+/// The tests of a release, each with the first patch release that no longer requires it. If `release` has a patch
+/// number, tests that were dropped by then are omitted.
 pub(super) fn tests_of_release(release: Release) -> impl Iterator<Item = (Test, Option<Release>)> {
     rows().filter_map(move |row| {
         let contains_release =

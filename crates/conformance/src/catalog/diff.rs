@@ -31,7 +31,7 @@ pub struct Change {
     pub test: Test,
 }
 
-/// A test with another text.
+/// A test whose text differs between the two lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct RenamedTest {
     /// The `sig-...` that it belongs to in the new list, or an empty string.

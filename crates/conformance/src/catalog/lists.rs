@@ -1,5 +1,5 @@
-//! All lists that are known on this machine: the built-in ones, and those that were taken from the suites of newer
-//! releases. So a new release of Kubernetes needs no new release of this program.
+//! The lists of required conformance tests on this machine: the built-in lists, and lists cached from the suite
+//! binaries of newer releases. The cache lets Multibeam support a new Kubernetes release without an update.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,14 +15,14 @@ use crate::{Minor, Release, text};
 /// The known lists of required tests. The default has only the built-in ones.
 #[derive(Debug, Clone, Default)]
 pub struct Lists {
-    /// Has the output of `--list-conformance-tests` for each release, as `v1.39.2.yaml`.
+    /// Holds the output of `--list-conformance-tests` for each cached release, in files such as `v1.39.2.yaml`.
     cache_dir: PathBuf,
     cached: BTreeSet<Release>,
-    /// Those of them that are from Kubernetes' own registry, and kept in the directory [`OFFICIAL_DIR`].
+    /// The cached releases whose suite came from Kubernetes' own registry. Their lists are in [`OFFICIAL_DIR`].
     official: BTreeSet<Release>,
 }
 
-/// The directory for the lists of suites that cannot be a vendor's.
+/// The subdirectory for lists from upstream suites, as opposed to possible vendor builds.
 const OFFICIAL_DIR: &str = "official";
 
 /// The list that decides whether results can be certified.
@@ -31,12 +31,13 @@ const OFFICIAL_DIR: &str = "official";
 pub struct RequiredTests {
     /// The tests.
     pub catalog: Catalog,
-    /// Whether it is only the suite's own list. A vendor's build may lack tests there, too.
+    /// Whether the only available list was printed by the suite binary. Such a list does not reveal tests that a
+    /// vendor's build omits.
     pub is_from_suite: bool,
 }
 
 impl Lists {
-    /// The built-in lists, and those that are kept in a cache directory. It need not exist.
+    /// The built-in lists plus the lists in a cache directory, which need not exist.
     #[must_use]
     pub fn in_cache(cache: &Path) -> Self {
         let directory = cache.join("required-tests");
@@ -51,10 +52,12 @@ impl Lists {
         Self { cached: &releases(&directory) | &official, official, cache_dir: directory }
     }
 
-    /// Chooses the list that decides: a file that the user has `user_list`, else that of the release, else that of a suite.
+    /// Chooses the authoritative list: `user_list` unless a suite binary printed it, else the release's list, else a
+    /// suite binary's list.
     ///
-    /// The CNCF's bot has one list for each minor release, from the head of its branch. So the patch release does not
-    /// matter, and the newest official list counts. Any other may be a fork's, so of those the longest counts.
+    /// The CNCF's conformance bot has one list for each minor release, from the head of the release branch. So the
+    /// patch number is ignored, and the newest official list wins. Among unofficial lists the longest wins, because a
+    /// fork may omit tests.
     #[doc(hidden)]
     #[must_use]
     pub fn choose(
@@ -83,8 +86,8 @@ impl Lists {
         }
     }
 
-    /// The file in which to keep the list that a suite of this version prints, and the list that is there already.
-    /// `None` if the version is not exactly a release, or an official list is known that a new one could not improve on.
+    /// The cache path for the list that a suite of this version prints, and the list already cached there, if any.
+    /// `None` if the version is not exactly a release, or if the new list must not replace an official one.
     #[doc(hidden)]
     #[must_use]
     pub fn cache_entry(
@@ -101,8 +104,8 @@ impl Lists {
         }
     }
 
-    /// The list of a release. Patch releases only drop tests, so that of an earlier one stands in for a later one,
-    /// and the earliest for the whole minor release.
+    /// The list of a release. Patch releases only drop tests, so an earlier patch release's list can substitute for a
+    /// later one's. Without a patch number, the earliest list is used.
     #[must_use]
     pub fn get(&self, release: impl Into<Release>) -> Option<Catalog> {
         let release = release.into();
@@ -117,8 +120,8 @@ impl Lists {
         cached.or_else(|| Catalog::built_in(release))
     }
 
-    /// The release whose suite has to be asked for the list of this one. `None` if no suite is needed, or if
-    /// the release is older than the built-in lists: those suites print none.
+    /// The version of the suite binary to run to obtain the list of `release`. `None` if the list is already known, or
+    /// if the release is older than the built-in lists: those suites cannot print a list.
     #[must_use]
     pub fn suite_to_ask(&self, release: Release) -> Option<String> {
         let is_known = match release.patch {
@@ -141,14 +144,14 @@ impl Lists {
         self.cached.last().map_or_else(built_in::newest_release, |cached| cached.minor)
     }
 
-    /// Whether these lists lack a release: `latest`, if the newest one is known, or else the next one, as soon as
-    /// it may be out.
+    /// Returns a warning if these lists are outdated. They are compared with `latest` or, if that is `None`, with the
+    /// next release once it is due.
     #[must_use]
     pub fn outdated(&self, today: Date, latest: Option<Minor>) -> Option<OutdatedLists> {
         age::check_outdated(self.newest(), today, latest)
     }
 
-    /// Says where [`Self::newest`] comes from, and how old that is.
+    /// A message that names [`Self::newest`], and the file or date that this information comes from.
     #[must_use]
     pub fn source_of_newest(&self) -> String {
         match self.cached.last().filter(|cached| cached.minor > age::NEWEST_RELEASE) {
@@ -174,7 +177,7 @@ impl Lists {
         self.cache_dir.join(directory).join(format!("{release}.yaml"))
     }
 
-    /// A file that is damaged counts as missing, so it is made again.
+    /// Reads a cached list. A corrupt file counts as missing, so that it is regenerated.
     fn read(&self, release: Release) -> Option<Catalog> {
         let file = File::open(self.path(*self.cached.get(&release)?)).ok()?;
         let bytes = read_at_most(file, MAX_SMALL_FILE_BYTES).ok()??;

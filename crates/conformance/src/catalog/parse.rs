@@ -16,7 +16,7 @@ pub enum CatalogError {
     Shape {
         /// Line, from 1.
         line: u64,
-        /// What it has instead.
+        /// A description of the unexpected content.
         got: &'static str,
     },
     /// It has no tests.

@@ -25,7 +25,7 @@ pub struct Counts {
     pub serial: usize,
     /// Tests that take minutes (`Slow`).
     pub slow: usize,
-    /// Tests that restart or evict what others use (`Disruptive`).
+    /// Tests that restart or evict resources that other tests use (`Disruptive`).
     pub disruptive: usize,
     /// Tests that cannot run on Windows nodes (`LinuxOnly`).
     pub linux_only: usize,
@@ -37,7 +37,7 @@ pub struct Counts {
     pub serial_seconds: u64,
 }
 
-/// Counts the tests of a list; `expected_duration` returns how long a test takes, by its text.
+/// Counts the tests of a list. `expected_duration` looks up a test's duration by its full name.
 #[must_use]
 pub fn stats(catalog: &Catalog, expected_duration: impl Fn(&str) -> Duration) -> Stats {
     let mut total = CountsAccumulator::default();
@@ -53,7 +53,7 @@ pub fn stats(catalog: &Catalog, expected_duration: impl Fn(&str) -> Duration) ->
     Stats { all: total.counts(), sigs }
 }
 
-/// Counts with exact times.
+/// Accumulates [`Counts`] without rounding durations to seconds.
 #[derive(Default)]
 struct CountsAccumulator {
     counts: Counts,

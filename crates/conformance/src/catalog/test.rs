@@ -1,4 +1,4 @@
-//! A conformance test.
+//! One entry in Kubernetes' list of conformance tests.
 
 use multibeam_model::spec_text::{sig, tags};
 use serde::Serialize;
@@ -8,7 +8,7 @@ use crate::Minor;
 /// The tag of conformance tests.
 pub(crate) const CONFORMANCE_TAG: &str = "[Conformance]";
 
-/// How the texts of Kubernetes' specs begin. Before v1.21, those of some conformance tests did not.
+/// The prefix of Kubernetes' spec texts. Before v1.21, some conformance tests lacked it.
 pub(crate) const SIG_PREFIX: &str = "[sig-";
 
 /// A conformance test from conformance.yaml.
@@ -27,14 +27,14 @@ impl Test {
         self.release.split(',').filter_map(|release| Minor::parse(release.trim()))
     }
 
-    /// The release that promoted it.
+    /// The release that promoted the test to conformance.
     #[must_use]
     pub fn promoted(&self) -> Option<Minor> {
         self.releases().min()
     }
 
-    /// Whether a release requires it, because it had been promoted by then. A test without a valid release
-    /// is also required: it is safer to demand too much.
+    /// Whether the test had been promoted to conformance by release `minor`. A test without a valid release is also
+    /// required, which is the safer default.
     #[must_use]
     pub fn is_required(&self, minor: Minor) -> bool {
         self.promoted().is_none_or(|promoted| promoted <= minor)

@@ -1,10 +1,10 @@
-//! E-mail addresses that `mail.ParseAddress` accepts: a mailbox of RFC 5322, with or without a name, in UTF-8
-//! (RFC 6532). It can also be the only member of a group.
+//! Validates e-mail addresses like Go's `mail.ParseAddress`: an RFC 5322 mailbox, with or without a display name, in
+//! UTF-8 (RFC 6532). The mailbox can also be the only member of a group.
 
 use std::net::IpAddr;
 
-/// The charsets of encoded words (RFC 2047) that Go can read. A word in another one is an error if it is the
-/// first of a name, or in a comment after the address.
+/// The charsets of encoded words (RFC 2047) that Go can decode. Any other charset is an error in the first word of a
+/// display name, or in a comment after the address.
 const CHARSETS: [&str; 3] = ["utf-8", "iso-8859-1", "us-ascii"];
 
 /// Whether a text is a single e-mail address.
@@ -13,11 +13,10 @@ pub(crate) fn is_email_address(text: &str) -> bool {
     parser.address(true) == Some(1) && parser.comments().is_some() && parser.0.is_empty()
 }
 
-/// The rest of the text. Each method reads one part from its beginning, and returns `None` if there is no
-/// such part.
+/// Holds the remaining input. Each method consumes one grammar element, and returns `None` if it does not match.
 struct AddressParser<'a>(&'a str);
 
-/// A word of a name.
+/// A word of a display name.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Word {
     Plain,
@@ -39,7 +38,7 @@ impl<'a> AddressParser<'a> {
         Some(())
     }
 
-    /// All characters up to the first that `predicate` does not accept. There must be at least one.
+    /// Consumes the leading characters that satisfy `predicate`. There must be at least one.
     fn consume_while(&mut self, predicate: impl Fn(char) -> bool) -> Option<&'a str> {
         let end = self.0.find(|c| !predicate(c)).unwrap_or(self.0.len());
         let (run, rest) = self.0.split_at(end);
@@ -158,7 +157,7 @@ impl<'a> AddressParser<'a> {
             match word {
                 Some(Word::Encoded { empty }) => has_encoded_text |= !empty,
                 Some(Word::Plain) => plain_word_count += 1,
-                // The name ends here. The caller decides whether it can be followed by this.
+                // The name ends here. The caller validates the remaining input.
                 Some(Word::Unreadable) | None => break,
             }
         }

@@ -1,7 +1,7 @@
-//! Numbers that Go's decoders accept in attributes. An empty value is zero, and spaces around a number are
+//! Validates numbers in XML attributes like Go's decoder. An empty value is zero, and spaces around a number are
 //! ignored.
 
-/// The smallest power of two that is too large for a `float64`.
+/// The smallest base-2 exponent that overflows a `float64`.
 const OVERFLOW_EXPONENT: i64 = 1024;
 
 /// Whether Go accepts a value as an `int`.

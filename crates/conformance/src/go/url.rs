@@ -1,4 +1,4 @@
-//! URLs that `url.ParseRequestURI` accepts: absolute URLs with any scheme, and absolute paths.
+//! Validates URLs like Go's `url.ParseRequestURI`, which accepts absolute URLs with any scheme, and absolute paths.
 
 use std::net::Ipv6Addr;
 
@@ -17,7 +17,7 @@ pub(crate) fn is_request_uri(text: &str) -> bool {
     let rest = scheme.map_or(text, |scheme| &text[scheme.len() + 1..]);
     let path = rest.split_once('?').map_or(rest, |(path, _)| path);
     if !path.starts_with('/') {
-        // With a scheme it is a URL such as `mailto:somebody`; without one it is a relative path.
+        // With a scheme it is a URL such as `mailto:user`; without one it is a relative path.
         return scheme.is_some();
     }
     let Some((scheme, rest)) = scheme.zip(path.strip_prefix("//")) else {
@@ -44,7 +44,7 @@ fn has_valid_escapes(text: &str, may_be_escaped: impl Fn(u8) -> bool) -> bool {
     text.split('%').skip(1).all(|part| decode_hex_byte(part).is_some_and(&may_be_escaped))
 }
 
-/// The byte that the first two characters stand for.
+/// Decodes the first two characters as a hexadecimal byte.
 fn decode_hex_byte(text: &str) -> Option<u8> {
     let digits = text.get(..2).filter(|digits| digits.bytes().all(|b| b.is_ascii_hexdigit()))?;
     u8::from_str_radix(digits, 16).ok()
@@ -90,7 +90,7 @@ fn is_port(text: &str) -> bool {
         || text.strip_prefix(':').is_some_and(|port| port.bytes().all(|b| b.is_ascii_digit()))
 }
 
-/// Whether a text is an address without its brackets. It can have a zone after `%25` (RFC 6874).
+/// Whether a text is an IPv6 address without brackets. It can have a zone after `%25` (RFC 6874).
 fn is_ipv6(text: &str) -> bool {
     let (address, zone) = match text.split_once("%25") {
         Some((address, zone)) => (address, Some(zone)),

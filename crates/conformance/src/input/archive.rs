@@ -1,4 +1,4 @@
-//! Reads tar archives, plain or compressed, once from beginning to end.
+//! Reads conformance results from tar archives, plain or compressed, in a single pass.
 
 mod guard;
 
@@ -44,11 +44,11 @@ impl Compression {
     }
 }
 
-/// Gets each entry: the path, size, and content of a file, or `None` for a directory.
+/// Called for each entry with the path, size, and content of a file, or with `None` for a directory.
 pub(super) type Visitor<'a> =
     &'a mut dyn FnMut(Option<(&str, u64, &mut dyn Read)>) -> Result<(), InputError>;
 
-/// Reads an archive. Returns `None` if the stream does not begin like one.
+/// Reads an archive. Returns `None` if the stream is not an archive.
 pub(super) fn read(
     input: impl Read,
     display_path: &str,
@@ -64,7 +64,7 @@ pub(super) fn read(
     is_archive.then(|| collector.finish(Path::new(""))).transpose()
 }
 
-/// Shows all entries to a visitor. Returns false if the stream does not begin like an archive.
+/// Calls the visitor for each entry. Returns false if the stream is not an archive.
 pub(super) fn visit_entries(
     mut input: impl Read,
     display_path: &str,
@@ -78,7 +78,8 @@ pub(super) fn visit_entries(
     match compression {
         // A plain archive is not decompressed, so the ratio is always 1.
         Compression::None => {
-            // It has no checksum, so only its end mark shows that it was not cut between two files.
+            // A plain archive has no checksum, so only the end marker shows that it was not truncated between two
+            // files.
             if walk(DecompressionGuard::new(compressed, compressed_bytes), display_path, visitor)?
                 == 0
             {
@@ -103,7 +104,7 @@ pub(super) fn visit_entries(
     Ok(true)
 }
 
-/// Visits all entries, and returns the number of zeros behind the first block of the end mark.
+/// Visits all entries, and returns the number of zero bytes after the first block of the end marker.
 fn walk(
     mut input: impl Read,
     display_path: &str,
@@ -117,7 +118,7 @@ fn walk(
     .map_err(|error| error.downcast().unwrap_or_else(|error| archive_error(error, display_path)))
 }
 
-/// Shows an entry to the visitor, unless it is of a kind or has a path that results never have.
+/// Passes an entry to the visitor. Rejects links, devices, sparse files, and paths that escape the archive.
 fn visit_entry(
     entry: Entry<'_>,
     visitor: Visitor<'_>,

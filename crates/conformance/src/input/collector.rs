@@ -1,4 +1,5 @@
-//! Assigns files to places by their directories, and reads those that are needed as they come.
+//! Groups the files of a directory tree or archive into one [`Evidence`] per directory, and parses the relevant files
+//! as they are streamed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Read};
@@ -29,13 +30,13 @@ enum FileRole {
 /// Which JUnit files are read, and how.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum JunitMode {
-    /// One JUnit file in each place, and only if the bot can read it.
+    /// One JUnit file per directory, parsed as strictly as by the CNCF's bot.
     Strict,
-    /// All JUnit files, by the rules of Prow.
+    /// All JUnit files, parsed as leniently as by Prow, Kubernetes' CI system.
     AllResults,
 }
 
-/// The places that have been found so far.
+/// Accumulates the evidence of each directory.
 pub(super) struct EvidenceCollector {
     /// The directory or archive that the user named.
     root: String,
@@ -49,8 +50,8 @@ pub(super) struct EvidenceCollector {
 // === impl FileRole ===
 
 impl FileRole {
-    /// The role of a file with this name. The bot ignores the case of the four names. Runs with other tools
-    /// have JUnit files with other names.
+    /// The role of a file with this name. Like the CNCF's bot, this ignores case. Other tools name their JUnit files
+    /// differently, so any `junit*.xml` is accepted.
     fn from_name(name: &str) -> Option<Self> {
         let lower = name.to_ascii_lowercase();
         match lower.as_str() {
@@ -111,13 +112,13 @@ impl EvidenceCollector {
         let Some(role) = role else { return Ok(()) };
         let display_path = evidence.path(name);
         match file_with_role(evidence, role) {
-            // Only in an archive. Unpacking it could give another file than the one that is read here.
+            // Only an archive can have duplicates. Unpacking it could give a different file than the one read here.
             Some(existing) if existing == name => {
                 return Err(InputError::Again { path: display_path });
             }
             Some(_) if role == FileRole::Junit && mode == JunitMode::AllResults => {}
-            // A run in shards writes several JUnit files, and names may differ only by case. The file with
-            // exactly the name for submissions is used, or else the first one.
+            // A sharded run writes several JUnit files, and names may differ only by case. Prefer the exact name that
+            // submissions use, or else the first file.
             Some(_) if name != role.standard_name() => return Ok(()),
             _ => {}
         }
@@ -125,7 +126,7 @@ impl EvidenceCollector {
         parse_into(evidence, role, name, input, mode)
     }
 
-    /// Counts a file and its path, up to the limits.
+    /// Counts a file and the bytes of its path. Fails if either total exceeds its limit.
     pub(super) fn count_file(&mut self, path: &str) -> Result<(), InputError> {
         self.count_entry()?;
         self.path_bytes += path.len();
@@ -137,7 +138,7 @@ impl EvidenceCollector {
         Ok(())
     }
 
-    /// Counts a directory or any other entry, up to the limit.
+    /// Counts a directory or any other entry. Fails if there are too many.
     pub(super) fn count_entry(&mut self) -> Result<(), InputError> {
         self.entry_count += 1;
         if self.entry_count <= MAX_ENTRIES {
@@ -179,7 +180,7 @@ impl EvidenceCollector {
         self.directories.entry(directory.to_owned()).or_insert_with(|| Evidence::new(display_path))
     }
 
-    /// The place of files that the user named, whatever their directory is called.
+    /// The evidence from individually named files, whatever their directory is called.
     pub(super) fn finish_single_files(mut self, parent: &Path) -> Result<Evidence, InputError> {
         let first = self.directories.pop_first().map(|(_, evidence)| evidence);
         let Some(mut evidence) =
@@ -195,7 +196,7 @@ impl EvidenceCollector {
         Ok(evidence)
     }
 
-    /// All places with something to verify; `canonical_root` is the real path of the root.
+    /// Returns the evidence of all directories with something to verify.
     pub(super) fn finish(mut self, canonical_root: &Path) -> Result<Vec<Evidence>, InputError> {
         let verifiable_dirs: BTreeSet<String> = self
             .directories
@@ -220,7 +221,7 @@ impl EvidenceCollector {
         if out.is_empty() { Err(InputError::Nothing { path: self.root }) } else { Ok(out) }
     }
 
-    /// The files in the subdirectories of a directory, except those that are places of their own.
+    /// The files in the subdirectories of a directory, except in those that are verified separately.
     fn nested_files(&self, directory: &str, verifiable_dirs: &BTreeSet<String>) -> Vec<ListedFile> {
         let prefix = if directory.is_empty() { String::new() } else { format!("{directory}/") };
         let mut nested = Vec::new();
@@ -238,12 +239,11 @@ impl EvidenceCollector {
     }
 }
 
-/// Whether there is something to verify.
 fn is_verifiable(evidence: &Evidence) -> bool {
     evidence.junit.is_some() || evidence.log.is_some() || evidence.product.is_some()
 }
 
-/// The release and the product, from the last two names of a directory.
+/// The release and the product, from the last two components of a directory path (`vX.Y/PRODUCT`).
 fn release_and_product(absolute: &Path, relative: &str) -> Option<(Minor, String)> {
     let path = absolute.join(relative);
     let mut names = path.components().rev().filter_map(|component| match component {
@@ -277,7 +277,7 @@ fn file_with_role(evidence: &Evidence, role: FileRole) -> Option<&str> {
     }
 }
 
-/// Reads a file that is needed.
+/// Parses a file according to its role, and stores the result in `evidence`.
 fn parse_into(
     evidence: &mut Evidence,
     role: FileRole,
@@ -318,7 +318,7 @@ fn parse_into(
             evidence.required = Some((name, parsed));
         }
         FileRole::Readme => {
-            // The beginning of a long one is enough.
+            // The start of a long README is enough.
             let bytes = read_head(input, MAX_SMALL_FILE_BYTES).map_err(io_error)?;
             let text = text::lossy(&bytes).into_owned();
             evidence.readme = Some((name, Readme { text }));

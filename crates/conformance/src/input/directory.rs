@@ -1,4 +1,4 @@
-//! Reads directories on disk.
+//! Collects conformance results from a directory tree on disk.
 
 use std::fs::{self, File};
 use std::path::Path;

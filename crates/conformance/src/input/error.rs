@@ -1,4 +1,4 @@
-//! Why something cannot be verified at all.
+//! Errors in reading the input of a verification.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use std::io;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum InputError {
-    /// The system cannot read it.
+    /// An I/O error.
     #[error("cannot read {path}")]
     Io {
         /// The path.
@@ -35,12 +35,12 @@ pub enum InputError {
         /// The path.
         path: String,
     },
-    /// Two files for the same purpose in one place.
+    /// Two files for the same purpose in one directory.
     #[error("{path}: a second {what}, expected only one (hint: verify each pair by itself)")]
     Twice {
         /// The path of the second one.
         path: String,
-        /// Its usual name.
+        /// The standard name for such a file.
         what: &'static str,
     },
     /// The same file twice in an archive.
@@ -65,7 +65,7 @@ pub enum InputError {
         path: String,
         /// The entry, shortened.
         entry: String,
-        /// What is wrong with it.
+        /// Why the entry is rejected.
         fault: EntryFault,
     },
     /// One of the [`limits`](crate::limits) is exceeded.
@@ -73,12 +73,12 @@ pub enum InputError {
     Limit {
         /// The path.
         path: String,
-        /// The limit.
+        /// A description of the exceeded limit.
         what: String,
     },
 }
 
-/// What is wrong with an entry of an archive.
+/// Why an archive entry is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum EntryFault {

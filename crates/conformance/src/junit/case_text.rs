@@ -1,41 +1,42 @@
-//! The texts within a failed case. Kubernetes' suites write their failure messages only there.
+//! Captures the failure text and output of failed JUnit cases. Kubernetes' suites write their failure messages only as
+//! element text.
 
 use crate::limits::{MAX_FAILURE_TEXT_BYTES, MAX_OUTPUT_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES};
 
-/// The texts within a failed case.
+/// The failure text and output of a failed case.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FailedCaseText {
     /// The text of its failure or error.
     pub failure: Excerpt,
-    /// The text of the `system-err` after that. Ginkgo writes the log of the spec there.
+    /// The text of the `<system-err>` after the failure. Ginkgo writes the spec's log there.
     pub output: Excerpt,
 }
 
-/// The beginning of a text.
+/// A text that may be truncated.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Excerpt {
-    /// What is kept.
+    /// The start of the text.
     pub text: String,
-    /// How many bytes follow.
+    /// How many bytes were cut off.
     pub left_out: usize,
 }
 
 /// Collects the text of one element at a time, within the limits for a file.
 #[derive(Debug, Default)]
 pub(super) struct TextCapture {
-    /// The text so far; `None` if it is not wanted.
+    /// The text so far; `None` while not capturing.
     current: Option<Excerpt>,
     is_output: bool,
-    /// How long it may become.
+    /// The size limit of `current`.
     max_bytes: usize,
     /// The bytes of all texts so far.
     total_bytes: usize,
 }
 
 impl TextCapture {
-    /// An element of a failed case begins.
+    /// Starts capturing a child element of a failed case, if it holds failure text or output.
     pub(super) fn start(&mut self, element: &str) {
-        // Logs leave half of the room to the messages of later failures.
+        // Output may use only half of the file's limit, so that later failure messages still fit.
         let (is_output, element_limit, file_limit) = match element {
             "failure" | "error" => (false, MAX_FAILURE_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES),
             "system-err" => (true, MAX_OUTPUT_TEXT_BYTES, MAX_TOTAL_TEXT_BYTES / 2),
@@ -50,7 +51,7 @@ impl TextCapture {
         };
     }
 
-    /// Takes whole characters.
+    /// Appends text, which must consist of whole UTF-8 characters.
     #[inline]
     pub(super) fn add(&mut self, bytes: &[u8]) {
         let Some(excerpt) = &mut self.current else { return };
@@ -62,7 +63,7 @@ impl TextCapture {
         excerpt.left_out += rest.len();
     }
 
-    /// The last two brackets were the end of a section, and not text.
+    /// Removes the trailing `]]`, which ends a CDATA section and is not text.
     pub(super) fn end_cdata(&mut self) {
         let Some(excerpt) = &mut self.current else { return };
         let left_out = excerpt.left_out.min(2);
@@ -70,7 +71,7 @@ impl TextCapture {
         excerpt.text.truncate(excerpt.text.len().saturating_sub(2 - left_out));
     }
 
-    /// An element ends. Its text goes to its case.
+    /// Stops capturing, and stores any captured text in `destination`.
     pub(super) fn end<'a>(&mut self, destination: impl FnOnce() -> &'a mut FailedCaseText) {
         let Some(mut excerpt) = self.current.take().filter(|excerpt| !excerpt.text.is_empty())
         else {

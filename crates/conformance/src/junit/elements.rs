@@ -1,4 +1,4 @@
-//! The elements of a JUnit file one by one, for readers with other rules than the bot's.
+//! A pull parser for the XML elements of a JUnit file, for callers that do not follow the rules of the CNCF's bot.
 
 use std::io::Read;
 
@@ -12,10 +12,10 @@ pub struct Elements<R> {
     has_root: bool,
 }
 
-/// What comes next in a file.
+/// A parser event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Step {
-    /// An element begins.
+    /// An element starts.
     Start,
     /// The innermost element ends.
     End,
@@ -27,7 +27,7 @@ impl<R: Read> Elements<R> {
         Self { xml: XmlParser::new(input), depth: 0, has_root: false }
     }
 
-    /// The next beginning or end of an element; `None` at the end of the file.
+    /// The next start or end of an element; `None` at the end of the file.
     ///
     /// # Errors
     /// If the file is not well-formed XML.
@@ -46,12 +46,12 @@ impl<R: Read> Elements<R> {
         }
     }
 
-    /// The name of the element that began last, without its prefix.
+    /// The name of the last start tag, without its namespace prefix.
     pub fn name(&self) -> &str {
         self.xml.tag.name()
     }
 
-    /// The value of an attribute of the element that began last; empty if there is no such attribute.
+    /// The value of an attribute of the last start tag; empty if there is no such attribute.
     pub fn attribute(&self, name: &str) -> &str {
         self.xml.tag.attribute(name)
     }
@@ -61,17 +61,17 @@ impl<R: Read> Elements<R> {
         self.xml.tag.line
     }
 
-    /// Keeps the text from here on as that of a failure.
+    /// Starts capturing text as the failure text of a case.
     pub fn keep_failure(&mut self) {
         self.xml.capture.start("failure");
     }
 
-    /// Keeps the text from here on as the output of a case.
+    /// Starts capturing text as the output of a case.
     pub fn keep_output(&mut self) {
         self.xml.capture.start("system-err");
     }
 
-    /// Moves the text that was kept, if there is any, to its place in `texts`.
+    /// Stops capturing, and moves any captured text to the matching field of `texts`.
     pub fn take_text(&mut self, texts: &mut FailedCaseText) {
         self.xml.capture.end(|| texts);
     }

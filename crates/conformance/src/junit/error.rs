@@ -1,8 +1,8 @@
-//! Errors of JUnit files.
+//! Errors in parsing JUnit files.
 
 use std::io;
 
-/// Why the bot cannot read a JUnit file.
+/// Why a JUnit file cannot be parsed under the rules of the CNCF's conformance bot.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum JunitError {
@@ -11,7 +11,7 @@ pub enum JunitError {
     Xml {
         /// Line, from 1.
         line: u64,
-        /// What the parser says.
+        /// The parser's message.
         message: String,
     },
     /// It is not UTF-8.
@@ -22,7 +22,7 @@ pub enum JunitError {
         /// The encoding.
         encoding: String,
     },
-    /// The root is another element.
+    /// The root element is not `<testsuites>`.
     #[error("the root element is <{name}>, expected <testsuites>")]
     Root {
         /// Line, from 1.
@@ -45,7 +45,7 @@ pub enum JunitError {
     Limit {
         /// Line, from 1.
         line: u64,
-        /// The limit.
+        /// A description of the exceeded limit.
         what: String,
     },
     /// The file cannot be read.

@@ -1,4 +1,4 @@
-//! What is kept of a JUnit file: counts of all cases, and those that ran or should have run.
+//! Summarizes a JUnit file for verification: counts all cases, and keeps those that ran or are conformance tests.
 
 use std::io::Read;
 
@@ -6,7 +6,7 @@ use super::{Case, CaseState, Header, Item, JunitError, JunitReader};
 use crate::catalog::CONFORMANCE_TAG;
 use crate::limits::{MAX_SUITES, MAX_TOTAL_NAME_BYTES};
 
-/// The parts of a JUnit file that the rules need.
+/// The parts of a JUnit file that the verification rules need.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Junit {
     /// The root's counters.
@@ -17,12 +17,12 @@ pub struct Junit {
     pub cases: Vec<Case>,
 }
 
-/// A suite.
+/// The summary of a `<testsuite>`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct SuiteFacts {
     /// The counters in its header.
     pub header: Header,
-    /// The counted cases.
+    /// The actual counts of its cases, which may differ from the header.
     pub counted: JunitCaseCounts,
     /// Properties: name, value, and line.
     pub properties: Vec<(String, String, u64)>,
@@ -47,12 +47,12 @@ impl Junit {
     /// Reads a file to its end.
     ///
     /// # Errors
-    /// If the bot cannot read the file.
+    /// If the CNCF's bot could not parse the file.
     pub fn read(input: impl Read) -> Result<Self, JunitError> {
         Self::from_reader(JunitReader::new(input))
     }
 
-    /// Reads a file that the bot never sees, and keeps all of its cases.
+    /// Reads a file under more lenient rules than the CNCF's bot, and keeps all of its cases.
     pub(crate) fn read_tolerantly(input: impl Read) -> Result<Self, JunitError> {
         Self::from_reader(JunitReader::tolerant(input))
     }
@@ -132,34 +132,34 @@ impl SuiteFacts {
 // === impl Case ===
 
 impl Case {
-    /// Whether the case is a conformance test for the bot.
+    /// Whether the CNCF's bot regards the case as a conformance test.
     #[must_use]
     pub fn is_conformance(&self) -> bool {
         self.name.contains(CONFORMANCE_TAG)
     }
 
-    /// Whether the case is a spec, and not a node of the suite itself.
+    /// Whether the case is a spec, and not a suite node such as `BeforeSuite`.
     #[must_use]
     pub fn is_spec(&self) -> bool {
         is_spec(&self.name)
     }
 
-    /// The name that the bot compares with the list of required tests: without `[It] `, and with the
-    /// characters that some tools escape twice.
+    /// The name that the CNCF's bot looks up in the list of required tests: without `[It] `, and with the double
+    /// escaping of some tools undone.
     #[must_use]
     pub fn required_name(&self) -> String {
         required_name(&self.name)
     }
 }
 
-/// Whether a case with this name is a spec, and not a node of the suite itself.
+/// Whether a case with this name is a spec, and not a suite node such as `BeforeSuite`.
 #[must_use]
 pub fn is_spec(name: &str) -> bool {
     let tag = name.strip_prefix('[').and_then(|rest| rest.split_once(']'));
     !tag.is_some_and(|(tag, _)| multibeam_ginkgo::report::NodeType::from_word(tag).is_suite_level())
 }
 
-/// [`Case::required_name`] of a case with this name.
+/// Converts the name of a JUnit case to the form that the list of required tests uses.
 #[must_use]
 pub fn required_name(name: &str) -> String {
     let name = name.strip_prefix("[It] ").unwrap_or(name);

@@ -7,7 +7,7 @@ use super::JunitError;
 use super::xml::{TextTerminator, XmlParser};
 
 impl<R: Read> XmlParser<R> {
-    /// Skips an instruction whose `<?` has been read. Checks the version and encoding in `<?xml ...?>`.
+    /// Skips a processing instruction whose `<?` has been read. Checks the version and encoding in `<?xml ...?>`.
     pub(super) fn skip_instruction(&mut self) -> Result<(), JunitError> {
         self.read_name("the name of an instruction after <?")?;
         let is_xml = self.scratch == b"xml";
@@ -41,7 +41,7 @@ impl<R: Read> XmlParser<R> {
         Ok(())
     }
 
-    /// Skips a comment, section, or declaration whose `<!` has been read.
+    /// Consumes a comment, CDATA section, or declaration whose `<!` has been read.
     pub(super) fn consume_declaration(&mut self) -> Result<(), JunitError> {
         match self.read_byte()? {
             b'-' => {
@@ -97,7 +97,7 @@ impl<R: Read> XmlParser<R> {
         }
     }
 
-    /// Skips a comment whose `<` has been read. If it is not a comment, returns the first byte that shows it.
+    /// Skips a comment whose `<` has been read. If it is not a comment, returns the first byte that does not match.
     fn try_skip_comment(&mut self) -> Result<Option<u8>, JunitError> {
         for expected in *b"!--" {
             let byte = self.read_byte()?;
@@ -116,7 +116,7 @@ impl<R: Read> XmlParser<R> {
     }
 }
 
-/// The value of a setting: `1.0` for `version="1.0"`.
+/// The value of an attribute in `<?xml ...?>`: `1.0` for `version="1.0"`.
 fn attribute_value<'a>(content: &'a str, name: &str) -> Option<&'a str> {
     let mut rest = content;
     loop {

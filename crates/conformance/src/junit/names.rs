@@ -1,7 +1,8 @@
-//! Names of elements and attributes. The characters are those of the first edition of XML 1.0 (appendix B),
-//! because Go's decoder still uses it.
+//! Validates XML element and attribute names. The character classes are those of the first edition of XML 1.0 (appendix
+//! B), because Go's decoder still uses it.
 
-/// Whether the bytes are a valid name. The only ASCII characters in them must be letters, digits, and `_:.-`.
+/// Whether the bytes are a valid name. The caller must ensure that the only ASCII characters are letters, digits, and
+/// `_:.-`.
 pub(super) fn is_xml_name(bytes: &[u8]) -> bool {
     let is_start_char = |c: char| {
         c.is_ascii_alphabetic() || matches!(c, '_' | ':') || in_ranges(NAME_START_RANGES, c)
@@ -66,7 +67,7 @@ const NAME_START_RANGES: &[(u16, u16)] = &[
     (0x3041, 0x3094), (0x30a1, 0x30fa), (0x3105, 0x312c), (0x4e00, 0x9fa5), (0xac00, 0xd7a3),
 ];
 
-/// Combining characters, digits, and extenders, which cannot begin a name.
+/// Combining characters, digits, and extenders, which cannot start a name.
 #[rustfmt::skip]
 const NAME_CONTINUE_RANGES: &[(u16, u16)] = &[
     (0xb7, 0xb7), (0x2d0, 0x2d1), (0x300, 0x345), (0x360, 0x361), (0x387, 0x387), (0x483, 0x486),

@@ -1,4 +1,4 @@
-//! The bytes of a file, one by one or in runs, with their line number.
+//! Buffered byte input for the XML parser, with line counting.
 
 use std::io::{self, Read};
 
@@ -7,7 +7,6 @@ use super::JunitError;
 /// Bytes read at a time.
 const BUFFER_BYTES: usize = 64 << 10;
 
-/// Returns each byte once.
 pub(super) struct ByteSource<R> {
     input: R,
     buffer: Box<[u8]>,
@@ -26,7 +25,7 @@ impl<R: Read> ByteSource<R> {
         self.line
     }
 
-    /// The bytes in the buffer that have not been taken; empty at the end of the file.
+    /// The unconsumed bytes in the buffer, refilled if necessary; empty at the end of the file.
     pub(super) fn fill_buffer(&mut self) -> Result<&[u8], JunitError> {
         while self.position == self.end {
             match self.input.read(&mut self.buffer) {
@@ -57,8 +56,7 @@ impl<R: Read> ByteSource<R> {
         Ok(byte)
     }
 
-    /// Takes bytes as long as `predicate` accepts them, and passes them to `on_chunk` in pieces. `predicate` must not accept
-    /// line ends.
+    /// Consumes bytes while `predicate` holds, and passes them to `on_chunk`. `predicate` must not accept newlines.
     pub(super) fn consume_while(
         &mut self,
         predicate: impl Fn(u8) -> bool,

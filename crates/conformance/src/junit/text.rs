@@ -8,11 +8,11 @@ use super::xml::{TextTerminator, XmlParser};
 /// Replaces numbers that are not characters, such as half of a surrogate pair.
 const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
 
-/// Most bytes of a reference. A number can begin with many zeros.
+/// The size limit of an entity or character reference. A number can have many leading zeros.
 const MAX_REFERENCE_BYTES: usize = 4 << 10;
 
 impl<R: Read> XmlParser<R> {
-    /// Reads a text up to its end. Values of attributes go to the end of the tag's text, other texts to the keeper.
+    /// Reads a text up to its terminator. Attribute values are appended to the tag, other text to the text capture.
     pub(super) fn read_text(&mut self, terminator: TextTerminator) -> Result<(), JunitError> {
         let is_attribute = matches!(terminator, TextTerminator::Quote(_));
         let stop_mask = match terminator {
@@ -20,7 +20,7 @@ impl<R: Read> XmlParser<R> {
             TextTerminator::Quote(_) => SINGLE_QUOTED,
             TextTerminator::Tag | TextTerminator::CdataEnd => ELEMENT_TEXT,
         };
-        // How many closing brackets come directly before.
+        // The number of consecutive `]` just read, to detect `]]>`.
         let mut brackets = 0;
         loop {
             if brackets >= 2 && self.source.peek()? == Some(b'>') {
@@ -88,7 +88,7 @@ impl<R: Read> XmlParser<R> {
         }
     }
 
-    /// A character of more than one byte.
+    /// Decodes a multi-byte UTF-8 character whose first byte has been read.
     fn read_multibyte_char(&mut self, first: u8) -> Result<char, JunitError> {
         let length = match first {
             0xc2..=0xdf => 2,

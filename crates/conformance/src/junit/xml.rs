@@ -1,8 +1,8 @@
 //! Reads XML as a stream, and refuses exactly what Go's `encoding/xml` refuses.
 //!
-//! That is XML that is not well-formed. What only validity or namespaces forbid is accepted, such as a
-//! repeated attribute or text around the root. Only one tag is kept at a time; texts are checked, and kept
-//! only on request. Entities are never expanded, except for the five of XML itself.
+//! Only XML that is not well-formed is rejected. Like Go, the parser accepts a repeated attribute, text around the
+//! root, and violations of validity or namespace rules. Only one tag is kept at a time; text is checked, and kept only
+//! on request. Entities are never expanded, except for XML's five predefined ones.
 
 use std::io::Read;
 use std::ops::Range;
@@ -24,10 +24,10 @@ pub(super) enum TextTerminator {
     CdataEnd,
 }
 
-/// What can come between two texts.
+/// A parser event.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Token {
-    /// An element begins; [`XmlParser::tag`] is its tag.
+    /// An element starts; [`XmlParser::tag`] is its tag.
     Start,
     /// The innermost element ends.
     End,
@@ -35,7 +35,7 @@ pub(super) enum Token {
     Eof,
 }
 
-/// A tag that begins an element.
+/// A start tag.
 #[derive(Debug, Default)]
 pub(super) struct Tag {
     /// Line, from 1.
@@ -48,20 +48,20 @@ pub(super) struct Tag {
     attributes: Vec<(Range<usize>, Range<usize>)>,
 }
 
-/// Reads tags.
+/// A streaming XML tokenizer.
 pub(super) struct XmlParser<R> {
     /// The file.
     pub(super) source: ByteSource<R>,
-    /// The last tag that began an element, or that is being read.
+    /// The last start tag, or the tag that is being read.
     pub(super) tag: Tag,
-    /// The names of the open elements, joined together, and where each of them begins.
+    /// The names of the open elements, concatenated. `open_offsets` has the start of each.
     open_names: String,
     open_offsets: Vec<usize>,
     /// Whether the last tag was like `<a/>`, so that the end of its element comes next.
     is_self_closing: bool,
     /// A name or instruction that is being read.
     pub(super) scratch: Vec<u8>,
-    /// Gets all texts outside of tags.
+    /// Receives all text outside of tags.
     pub(super) capture: TextCapture,
 }
 
@@ -90,7 +90,7 @@ impl<R: Read> XmlParser<R> {
         self.source.fill_buffer()
     }
 
-    /// The next beginning or end of an element.
+    /// The next start or end of an element.
     pub(super) fn next(&mut self) -> Result<Token, JunitError> {
         if std::mem::take(&mut self.is_self_closing) {
             self.close_element();
@@ -235,7 +235,7 @@ impl<R: Read> XmlParser<R> {
         self.source.next()?.ok_or_else(|| self.unexpected_eof())
     }
 
-    /// Refuses a piece that is too long.
+    /// Rejects a token that is too long.
     pub(super) fn check_length(&self, length: usize) -> Result<(), JunitError> {
         check_length(length, self.tag.line)
     }
@@ -263,7 +263,7 @@ impl<R: Read> XmlParser<R> {
         })
     }
 
-    /// The error for a file that ends too early.
+    /// The error for a file that ends inside a tag or section.
     pub(super) fn unexpected_eof(&self) -> JunitError {
         self.error("the file ends within a tag or section".to_owned())
     }
@@ -276,7 +276,7 @@ fn push(text: &mut String, bytes: &[u8]) -> Range<usize> {
     start..text.len()
 }
 
-/// Adds bytes to a piece, up to a limit.
+/// Appends bytes to a buffer, and fails if it grows too long.
 fn append_checked(buffer: &mut Vec<u8>, bytes: &[u8], line: u64) -> Result<(), JunitError> {
     buffer.extend_from_slice(bytes);
     check_length(buffer.len(), line)

@@ -1,4 +1,4 @@
-//! The lines of a log, without additions by other programs.
+//! Splits `e2e.log` into lines, and strips colour codes, carriage returns, and log collectors' timestamps.
 
 use std::io::{self, BufRead, BufReader, Read};
 
@@ -88,7 +88,7 @@ fn strip_terminal_codes(line: &mut Vec<u8>) {
     line.truncate(write_pos);
 }
 
-/// The line without a time before it, such as `2026-01-01T00:00:00.123456789Z `.
+/// The line without a leading timestamp, such as `2026-01-01T00:00:00.123456789Z `.
 fn without_timestamp(line: &[u8]) -> &[u8] {
     let pattern = b"0000-00-00T00:00:00";
     if !line.first().is_some_and(u8::is_ascii_digit) || line.len() < pattern.len() {

@@ -29,14 +29,13 @@ pub struct Counts {
 // === impl Summary ===
 
 impl Summary {
-    /// Reads a line that begins with `SUCCESS! -` or `FAIL! -`.
+    /// Parses a line that starts with `SUCCESS! -` or `FAIL! -`.
     pub(super) fn read(line: u64, text: &str) -> Self {
         let counts = text.split_once(" -- ").and_then(|(_, counts)| Counts::read(counts));
         Self { line, succeeded: text.starts_with("SUCCESS!"), counts, text: text.to_owned() }
     }
 
-    /// Adds the numbers from the next line. They are there if the summary lists several reasons for a
-    /// failure.
+    /// Adds the counts from the next line, where Ginkgo prints them if the summary lists several failure reasons.
     pub(super) fn with_counts_of(mut self, next: &str) -> Self {
         self.counts = Counts::read(next);
         self

@@ -12,11 +12,10 @@ use crate::catalog::diff::Diff;
 use crate::catalog::stats::{Counts, Stats};
 use crate::catalog::{Catalog, Origin, OutdatedLists, Test};
 
-/// The number of the JSON formats.
+/// The version of the JSON output.
 const FORMAT_VERSION: u32 = 1;
 
-/// Prints the qualifying releases as JSON. `outdated` is what the built-in lists lack, if the releases come
-/// from them.
+/// Prints the releases that can be certified as JSON. `outdated` is set if they come from outdated built-in lists.
 ///
 /// # Errors
 /// If the output cannot be written.
@@ -47,7 +46,7 @@ fn promotion_release(test: &Test) -> String {
     test.promoted().map_or_else(|| "-".to_owned(), |minor| minor.to_string())
 }
 
-/// Prints a list as JSON. `outdated` is what the built-in lists lack, if this is one of them.
+/// Prints a list as JSON. `outdated` is set if the list is built in, and the built-in lists are outdated.
 ///
 /// # Errors
 /// If the output cannot be written.
@@ -118,7 +117,7 @@ pub fn diff_text(
     Ok(())
 }
 
-/// Prints the same as JSON.
+/// Prints the differences between two lists as JSON.
 ///
 /// # Errors
 /// If the output cannot be written.
@@ -179,7 +178,7 @@ fn counts_row(name: &str, counts: &Counts) -> impl Iterator<Item = String> {
     [name.to_owned()].into_iter().chain(tests.map(|count| count.to_string())).chain(minutes)
 }
 
-/// Prints the same as JSON.
+/// Prints the counts of a list as JSON.
 ///
 /// # Errors
 /// If the output cannot be written.

@@ -1,4 +1,4 @@
-//! Annotations, which GitHub shows at the lines of a pull request's files.
+//! Prints verification findings as GitHub Actions annotations, which appear at the lines of a pull request's files.
 
 use std::io::{self, Write};
 

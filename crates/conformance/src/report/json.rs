@@ -1,4 +1,4 @@
-//! A JSON object. As long as the format number stays the same, fields are only added.
+//! Prints verification results as JSON. Within one format version, fields are only added.
 
 use std::io::{self, Write};
 
@@ -10,7 +10,6 @@ use crate::request::Claim;
 use crate::rules::{Finding, Info, Rule, Status};
 use crate::verify::{Verdict, VerificationReport};
 
-/// The number of this format.
 const FORMAT_VERSION: u32 = 1;
 
 #[derive(Serialize)]
@@ -19,12 +18,14 @@ struct Document<'a> {
     format: u32,
     verdict: Verdict,
     outdated: Option<&'a OutdatedLists>,
+    /// One entry per verified directory.
     places: Vec<EvidenceJson<'a>>,
 }
 
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct EvidenceJson<'a> {
+    /// The path of the verified directory.
     place: &'a str,
     verdict: Verdict,
     submission: bool,
@@ -62,7 +63,7 @@ struct UndecidedRulesJson<'a> {
     rules: Vec<Rule>,
 }
 
-/// The results for some places, as the object that [`Format::Json`](super::Format::Json) prints.
+/// The verification results, as the object that [`Format::Json`](super::Format::Json) prints.
 pub fn document(verifications: &[VerificationReport]) -> impl Serialize + '_ {
     Document {
         format: FORMAT_VERSION,

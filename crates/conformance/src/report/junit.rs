@@ -1,4 +1,4 @@
-//! JUnit for CI systems, with a suite for each place and a case for each rule.
+//! Prints verification results as JUnit XML, with a suite for each verified directory and a case for each rule.
 
 use std::io::{self, Write};
 

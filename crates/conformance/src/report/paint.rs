@@ -1,4 +1,4 @@
-//! Colours, and text that is safe for a terminal.
+//! Colours terminal output, and escapes control characters in it.
 
 pub(super) use multibeam_text::escaped as printable;
 

@@ -1,4 +1,4 @@
-//! SARIF 2.1.0 (OASIS), as code hosts read it.
+//! Prints verification findings as SARIF 2.1.0 (OASIS), for the code scanning views of code hosts.
 
 use std::io::{self, Write};
 
@@ -63,7 +63,7 @@ fn results(outcome: &Outcome, report: &VerificationReport) -> Vec<Value> {
             "level": self::level(level),
             "message": {"text": format!("{} (hint: {})", finding.message, rule.info().advice)},
         });
-        // Results without a location are not shown, so a finding without a file gets the place itself.
+        // Results without a location are not shown, so a finding without a file points to the verified directory.
         let file = finding.file.as_deref().unwrap_or(&report.place);
         let mut location = json!({"artifactLocation": {"uri": uri(file)}});
         if let Some(line) = finding.line {

@@ -1,4 +1,4 @@
-//! Text for people: short if there are no mistakes, and with hints if there are.
+//! Prints verification results as human-readable text, with a hint for each violated rule.
 
 use std::io::{self, Write};
 
@@ -13,8 +13,8 @@ use crate::verify::{Verdict, VerificationReport};
 /// How many findings of a rule are shown. The other formats have all of them.
 const MAX_FINDINGS_SHOWN: usize = 10;
 
-/// How many characters of a message are shown. The other formats have all of them. The longest name of a
-/// conformance test has 218, and is always complete.
+/// How many characters of a message are shown; other formats do not truncate. The longest name of a conformance test
+/// has 218 characters, so it always fits.
 const MAX_MESSAGE_CHARS: usize = 300;
 
 /// The width of a list of rules.
@@ -81,7 +81,7 @@ fn write_verification(
     Ok(())
 }
 
-/// The release that a place was checked for, and where it comes from.
+/// The release that the results were checked against, and how it was determined.
 fn describe_release(report: &VerificationReport) -> String {
     let Some(claim) = report.claim else { return "unknown release".to_owned() };
     let source = match claim.by {

@@ -11,17 +11,17 @@ use crate::{Minor, Release};
 /// Why rules that only apply to submissions are not checked.
 pub(crate) const NOT_A_SUBMISSION_REASON: &str = "these are results, not a submission";
 
-/// The evidence, the request, and what follows from both.
+/// The evidence, the request, and data derived from them.
 pub(crate) struct RuleContext<'a> {
     pub(crate) evidence: &'a Evidence,
     pub(crate) request: &'a Request,
     /// The release that the results are claimed for, with the patch release of their suite.
     release: Option<Release>,
-    /// The tests of that release.
+    /// The tests that `release` requires.
     pub(crate) test_list: Option<&'a RequiredTests>,
     /// The newest known release.
     pub(crate) newest_release: Minor,
-    /// The conformance cases of the JUnit file, by the name that the bot compares.
+    /// The conformance cases of the JUnit file, keyed by [`Case::required_name`].
     pub(crate) cases: BTreeMap<String, Vec<&'a Case>>,
 }
 
@@ -42,12 +42,12 @@ impl<'a> RuleContext<'a> {
         Self { evidence, request, release, test_list: list, newest_release: newest, cases }
     }
 
-    /// Whether the place claims to be a complete submission.
+    /// Whether the evidence is a complete submission, and not only results.
     pub(crate) fn is_submission(&self) -> bool {
         self.evidence.kind == EvidenceKind::Submission
     }
 
-    /// Why a rule for submissions is not checked: `reason`, if this is a submission.
+    /// Why a submission-only rule is skipped: `reason` for a submission, otherwise [`NOT_A_SUBMISSION_REASON`].
     pub(crate) fn skip_reason<'r>(&self, reason: &'r str) -> &'r str {
         if self.is_submission() { reason } else { NOT_A_SUBMISSION_REASON }
     }
@@ -79,7 +79,8 @@ impl<'a> RuleContext<'a> {
         })
     }
 
-    /// The patch release that has dropped a test, so that the bot does not require it. If the test ran, it counts.
+    /// The patch release that dropped a test, so that the CNCF's bot does not require it. `None` if the test ran
+    /// anyway.
     fn dropped_by(&self, catalog: &Catalog, test: &Test) -> Option<Release> {
         catalog.dropped_by(test).filter(|_| !self.has_run(test))
     }

@@ -68,7 +68,7 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     });
 }
 
-/// The specs that ran and whose names can be found in a log.
+/// The specs that ran and that the log parser can recognise: conformance tests and `[sig-...]` specs.
 fn executed_specs(junit: &Junit) -> Specs {
     let mut specs = Specs::new();
     for case in junit.cases.iter().filter(|case| case.state.ran() && case.is_spec()) {
@@ -125,8 +125,8 @@ fn check_spec_names(
     });
 }
 
-/// The texts that a line of the log may stand for: the line itself, the line without the lists that Ginkgo
-/// prints after a text, and without a single label, which looks like a tag.
+/// The spec texts that a log line may stand for: the line itself, the line without the bracketed lists that Ginkgo
+/// appends, and the line without a single trailing label, which looks like a tag.
 fn candidate_texts(line: &str) -> impl Iterator<Item = &str> {
     let bare = without_lists(line);
     let label = bare.strip_suffix(']').and_then(|rest| rest.rsplit_once(" ["));
@@ -166,8 +166,8 @@ fn check_counts(files: &LogAndJunit<'_>, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Reports failed nodes of the suite, such as its before-suite, if the log says SUCCESS. The summary does not
-/// count such nodes, but the suite fails if one of them does.
+/// Reports failed suite nodes, such as `BeforeSuite`, if the log says SUCCESS. The summary does not count suite nodes,
+/// but their failure fails the suite.
 fn check_suite_nodes(files: &LogAndJunit<'_>, findings: &mut Vec<Finding>) {
     if !files.log.summary.as_ref().is_some_and(|summary| summary.succeeded) {
         return;

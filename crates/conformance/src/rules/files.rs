@@ -61,11 +61,11 @@ pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {
     sink.check(Rule::FilesFolder, |findings| check_directory_names(context, findings));
 }
 
-/// Whether a file is there. A link counts as well: that it is a link is a mistake of its own.
+/// Whether a file exists. A link counts too, because a separate rule reports links.
 fn is_present(context: &RuleContext<'_>, name: &str) -> bool {
     let evidence = context.evidence;
     let was_recognised = match name {
-        // Other tools use other names for both. Only a submission must have exactly these.
+        // Other tools name these two files differently. Only a submission must use the standard names.
         "junit_01.xml" if !context.is_submission() => evidence.junit.is_some(),
         "e2e.log" if !context.is_submission() => evidence.log.is_some(),
         _ => false,
@@ -73,7 +73,7 @@ fn is_present(context: &RuleContext<'_>, name: &str) -> bool {
     was_recognised || evidence.files.iter().any(|file| file.name.eq_ignore_ascii_case(name))
 }
 
-/// Path and name of each file that is not one of the four: in the pull request, or else in the directory.
+/// Path and name of each file that is not in [`SUBMISSION_FILES`]: in the pull request, or else in the directory.
 fn unexpected_files(context: &RuleContext<'_>) -> Vec<(String, String)> {
     match &context.request.pull_request.files {
         Some(files) => {
@@ -82,7 +82,7 @@ fn unexpected_files(context: &RuleContext<'_>) -> Vec<(String, String)> {
             named.filter(|(_, name)| !SUBMISSION_FILES.contains(&name.as_str())).collect()
         }
         None => {
-            // The names include subdirectories, so files there are never one of the four.
+            // The names include subdirectories, so nested files never match.
             let names = context.evidence.files.iter().map(|file| file.name.as_str());
             let others = names.filter(|name| !SUBMISSION_FILES.contains(name));
             others.map(|name| (context.path(name), name.to_owned())).collect()

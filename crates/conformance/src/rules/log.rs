@@ -55,7 +55,7 @@ fn check_summary(context: &RuleContext<'_>, log: &Log, file: &str, findings: &mu
     if summary.succeeded && counts.failed == 0 && counts.pending == 0 && summary.counts.is_some() {
         return;
     }
-    // If all failed cases are reported one by one, the summary would only repeat it.
+    // Another rule reports each failed JUnit case, so a finding about the summary would be a duplicate.
     let failed_in_junit = context.evidence.parsed_junit().map_or(0, |(_, junit)| {
         let failed = junit.cases.iter().filter(|case| case.state.is_failure());
         failed.filter(|case| case.is_spec()).count() as u64

@@ -1,4 +1,4 @@
-//! What checking a rule has found, and the sink in which the rules collect that.
+//! The outcome of checking a conformance rule, and the sink that collects the outcomes of all rules.
 
 use serde::Serialize;
 
@@ -13,27 +13,27 @@ pub struct Outcome {
     pub status: Status,
 }
 
-/// The result of checking a rule.
+/// Whether a rule was checked, and whether it is satisfied.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Status {
-    /// The rule is kept.
+    /// The rule is satisfied.
     Holds,
-    /// The rule is broken.
+    /// The rule is violated.
     Broken(Vec<Finding>),
-    /// It was not checked, because something that it needs was not given.
+    /// The rule was skipped, because an input that it needs was not given.
     NotChecked(String),
-    /// It could not be checked, but there is no verdict without it.
+    /// The rule could not be checked, which makes the verification inconclusive.
     CouldNotTell(String),
 }
 
-/// A mistake, and where it is.
+/// A violation of a rule, and its location.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Finding {
-    /// The file, as the user knows it.
+    /// The path of the file, as the user would write it.
     pub file: Option<String>,
     /// Line, from 1.
     pub line: Option<u64>,
-    /// What is wrong.
+    /// A description of the violation.
     pub message: String,
 }
 
@@ -44,7 +44,7 @@ impl Outcome {
         strict || self.rule.info().level == Level::Error
     }
 
-    /// The mistakes; empty unless the rule is broken.
+    /// The violations of the rule, if any.
     #[must_use]
     pub fn findings(&self) -> &[Finding] {
         match &self.status {
@@ -65,7 +65,7 @@ impl OutcomeSink {
         self.0.push(Outcome { rule, status });
     }
 
-    /// Checks a rule, which is kept if there are no findings.
+    /// Checks a rule, which is satisfied if `check` adds no findings.
     pub(super) fn check(&mut self, rule: Rule, check: impl FnOnce(&mut Vec<Finding>)) {
         let mut findings = Vec::new();
         check(&mut findings);
@@ -79,7 +79,7 @@ impl OutcomeSink {
         }
     }
 
-    /// Records that a rule could not be checked, and that there is no verdict without it.
+    /// Records that a rule could not be checked, which makes the verification inconclusive.
     pub(super) fn mark_inconclusive(&mut self, rule: Rule, reason: &str) {
         self.add(rule, Status::CouldNotTell(reason.to_owned()));
     }
@@ -99,7 +99,7 @@ impl OutcomeSink {
 // === impl Finding ===
 
 impl Finding {
-    /// A finding about the place as a whole.
+    /// A finding that is not tied to a file.
     pub(super) fn general(message: impl Into<String>) -> Self {
         Self { file: None, line: None, message: message.into() }
     }

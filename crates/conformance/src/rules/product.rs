@@ -174,7 +174,7 @@ fn responses(context: &RuleContext<'_>, product: &Product, file: &str, sink: &mu
         *findings = offline_findings;
         for (field, text, answer) in field_responses(online, product, &URL_FIELDS) {
             let problem = match answer {
-                // Reported above: another scheme than http, or a URL without a server.
+                // Reported above: a scheme other than HTTP(S), or a URL without a host.
                 UrlAnswer::Failed(_) if non_http_scheme(text).is_some() || !has_host(text) => {
                     continue;
                 }
@@ -199,7 +199,7 @@ fn responses(context: &RuleContext<'_>, product: &Product, file: &str, sink: &mu
     });
 }
 
-/// URLs that do not lead to a web server. This needs no network.
+/// Reports URLs that cannot lead to a web server. This needs no network.
 fn non_web_url_findings(product: &Product, file: &str) -> Vec<Finding> {
     let findings = URL_FIELDS.iter().filter_map(|name| {
         let (field, text) = non_empty_field(product, name)?;
@@ -224,7 +224,7 @@ fn check_content_types(
     for (field, _, answer) in field_responses(responses, product, &WEB_PAGE_FIELDS) {
         match answer {
             UrlAnswer::Failed(_) => unanswered.push(field.name.as_str()),
-            // The bot checks only the type, whatever the status, and accepts an answer without one.
+            // The CNCF's conformance bot ignores the HTTP status, and accepts a response without a content type.
             UrlAnswer::ContentType(content_type)
             | UrlAnswer::Refused { kind: content_type, .. } => {
                 if is_non_html(content_type) {

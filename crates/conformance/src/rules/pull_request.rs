@@ -1,4 +1,4 @@
-//! The pull request itself: its title, its files, and its commits.
+//! Rules for the pull request of a conformance submission: its title, files, and commits.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use super::outcome::{Finding, OutcomeSink};
 use super::table::Rule;
 use crate::Minor;
 
-/// What every title must contain, in upper or lower case. The bot ignores pull requests without it.
+/// Matched case-insensitively. The CNCF's bot ignores pull requests whose title lacks this phrase.
 const TITLE_PHRASE: &str = "conformance results for";
 
 pub(super) fn check(context: &RuleContext<'_>, sink: &mut OutcomeSink) {

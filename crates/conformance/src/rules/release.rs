@@ -8,16 +8,16 @@ use super::table::Rule;
 use crate::Minor;
 use crate::request::Request;
 
-/// The newest release qualifies, and this many before it.
+/// How many releases before the newest one can also be certified.
 const QUALIFYING_OLDER_RELEASES: u16 = 2;
 
-/// The releases that can be certified if the given one is the newest: it and the two before it.
+/// The releases that can be certified: `latest` and the two before it.
 #[must_use]
 pub fn qualifying_with(latest: Minor) -> BTreeSet<Minor> {
     (0..=QUALIFYING_OLDER_RELEASES).map(|count| latest.back(count)).collect()
 }
 
-/// Whether a release can be certified. `newest` is the newest known release, for a request that names none.
+/// Whether a release can be certified. `newest` is the fallback if the request does not name the newest release.
 #[doc(hidden)]
 #[must_use]
 pub fn check_release_qualifies(claimed: Minor, request: &Request, newest: Minor) -> Status {

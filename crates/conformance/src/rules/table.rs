@@ -14,7 +14,7 @@ pub enum Level {
     Error,
 }
 
-/// Who demands a rule.
+/// The source of a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case", tag = "who", content = "scenario")]
 pub enum Origin {
@@ -22,7 +22,7 @@ pub enum Origin {
     Bot(u8),
     /// The instructions for submissions.
     Instructions,
-    /// The people who review submissions, and may ask about it.
+    /// The human reviewers of submissions, who may question a violation.
     Reviewers,
 }
 
@@ -33,11 +33,11 @@ pub struct Info {
     pub id: &'static str,
     /// How serious it is.
     pub level: Level,
-    /// Who demands it.
+    /// The source of the rule.
     pub origin: Origin,
-    /// What the rule demands.
+    /// The requirement, in one line.
     pub title: &'static str,
-    /// What to do if it is broken.
+    /// How to fix a violation.
     pub advice: &'static str,
 }
 
@@ -258,7 +258,7 @@ mod tests {
             Bot(scenario) => Some(scenario),
             _ => None,
         };
-        // The bot does not recognise a step of the tenth. The instructions demand the same.
+        // The bot does not recognise one step of scenario 10, but the instructions have the same requirement.
         let expected: BTreeSet<u8> = (1..=15).filter(|scenario| *scenario != 10).collect();
         assert_eq!(Rule::ALL.iter().filter_map(scenario).collect::<BTreeSet<_>>(), expected);
         let ids: BTreeSet<&str> = Rule::ALL.iter().map(|rule| rule.info().id).collect();

@@ -1,4 +1,5 @@
-//! junit_01.xml: whether it can be read, and whether every required test passed.
+//! Rules for the junit_01.xml of a conformance submission: it must be readable, and every required test must have
+//! passed.
 
 use std::collections::BTreeMap;
 
@@ -86,7 +87,7 @@ fn check_required_tests(context: &RuleContext<'_>, file: &str, sink: &mut Outcom
     sink.check(Rule::TestsRequired, |findings| {
         let mut missing = required.iter().filter(|test| !context.cases.contains_key(&test.text));
         let Some(first) = missing.next() else { return };
-        // The bot removes only `[It] ` from a name.
+        // The CNCF's bot strips only `[It] ` from a case name, so it does not recognise a test with appended labels.
         let with_suffix =
             context.cases.iter().map(|(name, cases)| (without_lists(name), (name, cases)));
         let with_suffix: BTreeMap<&str, _> =
@@ -133,7 +134,7 @@ fn check_case_states(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
     sink.check(Rule::TestsPassed, |findings| failed(findings, true));
     sink.check(Rule::TestsOther, |findings| failed(findings, false));
     sink.check(Rule::TestsOnce, |findings| {
-        // Nodes of the suite run once in each process, with the same name.
+        // Suite nodes such as `BeforeSuite` are ignored, because they run once in each process under the same name.
         let mut first_case_by_name: BTreeMap<&str, &Case> = BTreeMap::new();
         for case in junit.cases.iter().filter(|case| case.state.ran() && case.is_spec()) {
             match first_case_by_name.get(case.name.as_str()) {
@@ -219,8 +220,8 @@ const NO_SUITE_OPTIONS: &str = "junit_01.xml does not say how the suite was star
 /// The skip that e2e.test sets itself if nothing is selected. It does not match any conformance test.
 const DEFAULT_SKIP: &str = r"\[Flaky\]|\[Feature:.+\]";
 
-/// Reports a skip, and how many of the required tests did not run. Another rule reports those as errors. A
-/// skip that left out none of them is just a warning, because reviewers may ask about it.
+/// Warns if the suite was started with a skip option, because reviewers may ask about it. The message counts the
+/// required tests that did not run; another rule reports them as errors.
 fn check_skip_options(
     context: &RuleContext<'_>,
     junit: &Junit,
@@ -250,6 +251,7 @@ fn check_skip_options(
     });
 }
 
+/// Rejects dry runs, and runs in which `--skip-idle-waits` put placeholder pods in place of cluster add-ons.
 fn check_dry_run(junit: &Junit, file: &str, sink: &mut OutcomeSink) {
     let Some((value, line)) = junit.property("DryRun") else {
         return sink.mark_not_checked(&[Rule::RunDry], NO_SUITE_OPTIONS);

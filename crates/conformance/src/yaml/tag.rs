@@ -1,4 +1,4 @@
-//! The type of a scalar, from its tag or from how it is written, by the rules of YAML 1.1.
+//! Resolves the type of a YAML 1.1 scalar, from its tag or, for a plain (unquoted) scalar, from its text.
 
 use base64::Engine as _;
 use base64::alphabet::STANDARD;

@@ -1,4 +1,4 @@
-//! Results and submissions are checked against the rules.
+//! Integration tests for verifying conformance results and submissions.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod memory;

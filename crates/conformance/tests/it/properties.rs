@@ -1,4 +1,4 @@
-//! Any single change is found: a case that is deleted, renamed, or given another outcome.
+//! Property tests: verification detects any JUnit case that is deleted, renamed, or given another outcome.
 
 use multibeam_conformance::junit::Junit;
 use multibeam_conformance::log::Log;

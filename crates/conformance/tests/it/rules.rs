@@ -1,4 +1,4 @@
-//! Each mistake breaks exactly one rule.
+//! Tests that each mistake in a conformance submission violates exactly one rule.
 
 mod cases;
 mod logs;

@@ -13,7 +13,7 @@ use crate::store::{Store, StoreError, decode_release};
 pub struct Change {
     /// The operation.
     pub operation: String,
-    /// Whether the second one uses it. Otherwise it was lost.
+    /// Whether the later run or release gained coverage of the operation, rather than lost it.
     pub gained: bool,
     /// Whether this is about conformance tests, and not about tests in general.
     pub conformance: bool,
@@ -21,8 +21,8 @@ pub struct Change {
     pub only_there: bool,
 }
 
-/// The operations that only one side uses. An operation that conformance tests gained or lost is not listed again for
-/// tests in general.
+/// The operations that tests use in only one of `before` and `after`. A change in conformance coverage is not listed
+/// again as a change in general coverage.
 #[must_use]
 pub fn changes(before: &[Coverage], after: &[Coverage]) -> Vec<Change> {
     let mut sides: BTreeMap<&str, [Option<&Coverage>; 2]> = BTreeMap::new();
@@ -52,7 +52,7 @@ pub fn new_operations(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
     coverage.iter().filter(|row| row.since == release && row.is_eligible()).collect()
 }
 
-/// New operations that fail the gate: they need a conformance test now, and have none.
+/// The new operations that fail the CI coverage gate: they need a conformance test now, and have none.
 #[must_use]
 pub fn gate(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
     new_operations(coverage, release)
@@ -61,13 +61,13 @@ pub fn gate(coverage: &[Coverage], release: Minor) -> Vec<&Coverage> {
         .collect()
 }
 
-/// What a release did for the conformance tests of stable operations.
+/// One release's progress in covering stable operations with conformance tests.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Progress {
     /// The release.
     pub release: Minor,
-    /// Operations that it added.
+    /// Operations that the release added.
     pub new: i64,
     /// New operations that are covered by a test that the same release promoted.
     pub covered: i64,
@@ -75,13 +75,13 @@ pub struct Progress {
     pub covered_by_old_tests: i64,
     /// New operations that a test of a later release covers.
     pub covered_later: i64,
-    /// Older operations that it left without a test.
+    /// Older operations that still had no test in this release.
     pub old_debt: i64,
     /// Older operations that a test of this release covered first.
     pub old_debt_paid: i64,
-    /// New operations that no test covers until today.
+    /// New operations that still have no test.
     pub still_untested: i64,
-    /// Conformance tests that it promoted.
+    /// Conformance tests that the release promoted.
     pub new_tests: i64,
     /// All operations up to this release.
     pub total: i64,
@@ -90,7 +90,7 @@ pub struct Progress {
 }
 
 impl Store {
-    /// What each release did, by the logs of all runs.
+    /// The progress of each release, according to the logs of all runs.
     ///
     /// # Errors
     /// When the store cannot be read.

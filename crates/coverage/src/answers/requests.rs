@@ -1,4 +1,4 @@
-//! Asks the database of audit logs who sent which requests to the API server.
+//! Queries the coverage store for which tests and clients sent which API requests.
 
 use rusqlite::params;
 use serde::Serialize;
@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::Scope;
 use crate::store::{Store, StoreError, encode_release};
 
-/// Requests for an operation.
+/// One test's requests for one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct OperationUsage {
     /// The test, or an empty text outside of tests.
@@ -15,12 +15,12 @@ pub struct OperationUsage {
     pub operation: String,
     /// How many requests there were.
     pub requests: u64,
-    /// The program that sent them for the test, if the test did not do so itself. It is `its process` if the suite
-    /// sent them without naming the test.
+    /// The client that sent the requests on the test's behalf; `None` if the test sent them itself. The text
+    /// `its process` means that the suite process sent them without naming the test.
     pub by: Option<String>,
 }
 
-/// How requests for an operation are found.
+/// Selects the rows that [`Store::operation_usage`] returns.
 #[derive(Clone, Copy, Debug)]
 pub enum UsageFilter<'a> {
     /// By the operation.
@@ -31,7 +31,7 @@ pub enum UsageFilter<'a> {
     Any,
 }
 
-/// Requests without an operation.
+/// A group of requests that match no API operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct UnmatchedRequests {
@@ -48,7 +48,7 @@ pub struct UnmatchedRequests {
 }
 
 impl Store {
-    /// The requests of tests, and those that other programs sent for them.
+    /// Lists which tests use which operations, directly or through other clients.
     ///
     /// # Errors
     /// When the store cannot be read, or has no such operation.
@@ -85,7 +85,7 @@ impl Store {
         Ok(rows.collect::<Result<_, _>>()?)
     }
 
-    /// The name of an operation as it is written, whatever its case.
+    /// Resolves an operation's name, or a unique part of it, ignoring case.
     fn resolve_operation(&self, scope: &Scope, name: &str) -> Result<String, StoreError> {
         let mut statement = self.database().prepare(
             "select o.endpoint from served s join operations o on o.id = s.operation

@@ -1,4 +1,4 @@
-//! How much of the API tests use.
+//! Summarizes how many Kubernetes API operations tests cover, by stability level, category, and kind.
 
 use std::collections::BTreeMap;
 
@@ -10,19 +10,19 @@ use super::{Coverage, Scope};
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Counts {
-    /// All.
+    /// All operations.
     pub operations: usize,
     /// Operations that a suite uses.
     pub tested: usize,
     /// Operations that a conformance test uses.
     pub conformance: usize,
-    /// Operations that a suite uses, or another program for one of its tests.
+    /// Operations that a suite uses, directly or through another client.
     pub tested_with_helpers: usize,
-    /// Operations that a conformance test uses, or another program for one.
+    /// Operations that a conformance test uses, directly or through another client.
     pub conformance_with_helpers: usize,
 }
 
-/// The counts of a part of the API.
+/// The counts for one API category or object kind.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Part {
     /// Its name.
@@ -32,20 +32,20 @@ pub struct Part {
     pub counts: Counts,
 }
 
-/// How much of the API tests use.
+/// The API coverage totals of a release.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Summary {
-    /// What it is about.
+    /// The release and runs that are summarized.
     #[serde(flatten)]
     pub scope: Scope,
     /// Stable operations that need a conformance test.
     pub eligible: Counts,
     /// All stable operations.
     pub stable: Counts,
-    /// Operations that may still change.
+    /// Beta operations.
     pub beta: Counts,
-    /// Operations that may disappear.
+    /// Alpha operations.
     pub alpha: Counts,
     /// Operations of custom resources and aggregated APIs.
     pub custom: Counts,

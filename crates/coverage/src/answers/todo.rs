@@ -1,8 +1,8 @@
-//! What a test would have to do to use an operation.
+//! Suggests how a test could cover an untested Kubernetes API operation.
 
 use super::Coverage;
 
-/// Describes the request that is missing, for somebody who writes a test.
+/// Describes the request that a test must send to cover the operation.
 #[must_use]
 pub fn suggest_test(operation: &Coverage) -> String {
     let kind = match operation.kind.as_str() {
@@ -11,7 +11,7 @@ pub fn suggest_test(operation: &Coverage) -> String {
     };
     let parts: Vec<&str> = operation.path.rsplit('/').collect();
     let is_namespaced = operation.path.contains("/namespaces/{namespace}/");
-    // What comes after the name of an object is a part of it.
+    // The path segment after an object's name is a subresource.
     let part = match parts[..] {
         [part, "{name}", ..] if part != "proxy" => Some(part),
         _ => None,

@@ -1,4 +1,4 @@
-//! Finds the logs in tar and zip archives. Nothing is written to a disk.
+//! Finds the audit logs in tar and zip archives, without extracting anything to disk.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -18,15 +18,15 @@ use super::open::{BoxedReader, open_decoded};
 /// How many archives may be inside one another.
 const MAX_NESTING: usize = 3;
 
-/// What the beginning of a log has, in one of its forms.
+/// An audit log in any supported format has one of these strings near its start.
 const AUDIT_MARKERS: [&str; 4] =
     ["\"audit.k8s.io/", "\"auditID", "\"AuditId\"", "\"protoPayload\""];
 
-/// A file, or a part of an archive.
+/// The classification of a file or archive member.
 pub(crate) enum LogCandidate {
-    /// A log, unpacked.
+    /// An audit log, decompressed.
     Log(BoxedReader),
-    /// Something else.
+    /// Not an audit log.
     Other,
     /// An archive that cannot be read to its end.
     Broken(io::Error),
@@ -34,7 +34,7 @@ pub(crate) enum LogCandidate {
 
 type LogVisitor<'v, E> = dyn FnMut(&Path, LogCandidate) -> Result<(), E> + 'v;
 
-/// Takes a file of an archive with its name.
+/// Receives the name and content of each file in an archive.
 type MemberCallback<'g> = dyn FnMut(&Path, &mut dyn Read) -> io::Result<()> + 'g;
 
 /// Whether a file looks like an audit log, or is an archive.
@@ -50,7 +50,7 @@ pub(crate) fn is_log_or_archive(path: &Path) -> bool {
 /// Visits a file as a log. If it is an archive, visits its files instead, as `ARCHIVE/NAME`.
 ///
 /// # Errors
-/// When it cannot be opened. The second result is what `visit` fails with.
+/// The outer error means that the file cannot be opened. The inner error comes from `visit`.
 pub(crate) fn for_each_log<E>(
     path: &Path,
     visit: &mut LogVisitor<'_, E>,
@@ -66,14 +66,14 @@ pub(crate) fn for_each_log<E>(
     Ok(visit(path, LogCandidate::Log(input)))
 }
 
-/// False for a pipe: a zip archive is read from its end.
+/// Whether a file is a zip archive. Always false for a pipe, because reading a zip archive requires seeking.
 fn is_zip(file: &File) -> bool {
     let mut magic = [0; 4];
     file.read_exact_at(&mut magic, 0).is_ok() && magic == *b"PK\x03\x04"
 }
 
 fn is_tar(head: &[u8]) -> bool {
-    // No text has a zero byte, and every header of tar has.
+    // Text has no zero bytes, but every tar header does.
     head.get(257..262) == Some(b"ustar") && head[..257].contains(&0)
 }
 
@@ -101,15 +101,15 @@ fn for_each_zip_file(file: File, on_member: &mut MemberCallback<'_>) -> io::Resu
         let mut entry = archive.by_index(index).map_err(invalid)?;
         if entry.is_file() && entry.size() > 0 {
             on_member(&PathBuf::from(entry.name()), &mut entry)?;
-            // Damage can make a log look like something else.
+            // Verify the checksum of skipped members too, because a corrupt log may not be recognised as a log.
             drain(&mut entry)?;
         }
     }
     Ok(())
 }
 
-/// Visits the files that `list_members` gives. Readers of archives cannot leave their thread, so `list_members` gets one of its own,
-/// and each file comes through a pipe.
+/// Visits the members of an archive. Archive readers are not `Send`, so `list_members` runs on its own thread, and
+/// streams each member through a pipe.
 fn visit_members<E>(
     archive: &Path,
     depth: usize,
@@ -124,7 +124,7 @@ fn visit_members<E>(
                 let path = archive.join(name.strip_prefix("/").unwrap_or(name));
                 sender.send((path, reader)).map_err(|_| io::ErrorKind::BrokenPipe)?;
                 match io::copy(&mut BufReader::with_capacity(1 << 16, content), &mut writer) {
-                    // It is no log.
+                    // The receiver closed the pipe because the member is not a log.
                     Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
                     copied => copied.map(drop),
                 }

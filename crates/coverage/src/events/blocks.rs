@@ -2,20 +2,20 @@
 
 use std::io::{self, Read};
 
-/// How much a block has, unless a line is longer.
+/// The size of a block, unless a line is longer.
 const BLOCK_BYTES: usize = 1 << 20;
 
 /// The longest line that is read. Only events with the bodies of large lists are longer.
 const MAX_LINE_BYTES: usize = 32 << 20;
 
-/// A file with a longer line than this is no log, and may never end.
+/// Input with a longer line than this is not a log, and may be infinite.
 const MAX_SKIPPED_LINE_BYTES: usize = 1 << 30;
 
-/// Some lines.
+/// Consecutive whole lines.
 #[derive(Debug, Default)]
 pub(super) struct Block {
     pub(super) text: Vec<u8>,
-    /// How many lines were left out before it, because they are too long.
+    /// How many overlong lines were skipped before this block.
     pub(super) skipped_lines: u64,
 }
 
@@ -26,11 +26,10 @@ impl Block {
     }
 }
 
-/// A log in blocks.
 #[derive(Debug)]
 pub(super) struct BlockReader<R> {
     input: R,
-    /// The beginning of a line.
+    /// The incomplete line after the last block.
     partial_line: Vec<u8>,
     is_finished: bool,
 }
@@ -40,7 +39,7 @@ impl<R: Read> BlockReader<R> {
         Self { input, partial_line: Vec::new(), is_finished: false }
     }
 
-    /// The next block. After an error, whatever came before it is in one more block.
+    /// The next block. After an error, one more call returns the data that was read before the error.
     pub(super) fn next(&mut self) -> Result<Option<Block>, io::Error> {
         let mut block = Block::default();
         let mut text = std::mem::take(&mut self.partial_line);

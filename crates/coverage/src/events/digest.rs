@@ -1,4 +1,7 @@
-//! What a block of lines says: which requests there were, each with its operation.
+//! Summarizes a block of audit log lines as a list of requests, each matched to its API operation.
+//!
+//! A request is attributed to a test by its user agent, by its namespace, or by the run's *schedule*: the record of
+//! when each spec ran.
 
 use super::fast_path::FastEventParser;
 use super::lines::{for_each_event, split_lines};
@@ -11,24 +14,24 @@ use crate::request::{
 use crate::schedule::{AlignedSchedule, RequestOwner};
 use crate::spec::{is_suite_agent, spec_in_agent};
 
-/// Deletes everything in a namespace that a test has deleted. That says nothing about the test.
+/// This controller empties every deleted namespace, so its requests are not credited to the namespace's test.
 const NAMESPACE_CONTROLLER: &str = "namespace-controller";
 
-/// What requests are counted by. The numbers are those of [`Interner`].
+/// The key by which requests are grouped and counted. Strings are stored as [`Interner`] ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct RequestKey {
     /// The user agent.
     pub(crate) agent: u32,
-    /// The namespace of the sender's service account, and the one that the request is about. They are left out where
-    /// they do not decide which test it was.
+    /// The namespace of the sender's service account, and the namespace of the request. Both are 0 if they are not used
+    /// to attribute the request to a test.
     pub(crate) namespaces: [u32; 2],
-    /// The spec that the schedule of a run credits it to.
+    /// The spec that the run's schedule attributes the request to.
     pub(crate) scheduled_spec: u32,
-    /// The operation, or else the reason, and the verb and form of the request.
+    /// The index of the operation. For an unmatched request, the reason, and its verb and path pattern.
     pub(crate) operation: Result<usize, (Miss, u32)>,
 }
 
-/// A request of a kind, as an example.
+/// The first request with a given key.
 #[derive(Clone, Debug)]
 pub(crate) struct ExampleRequest {
     pub(crate) audit_id: Box<str>,
@@ -36,16 +39,16 @@ pub(crate) struct ExampleRequest {
     pub(crate) path: Box<str>,
 }
 
-/// One request. Several events may tell of it.
+/// One request, which may appear in several audit events.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request {
     pub(crate) minute: i64,
     pub(crate) identity_hash: u64,
-    /// The index of its key.
+    /// An index into [`BlockSummary::keys`].
     pub(crate) key_index: usize,
 }
 
-/// What some lines say.
+/// The summary of a block of lines.
 #[derive(Debug, Default)]
 pub(crate) struct BlockSummary {
     pub(crate) lines: u64,
@@ -55,13 +58,14 @@ pub(crate) struct BlockSummary {
     pub(crate) interner: Interner,
     pub(crate) keys: Vec<(RequestKey, ExampleRequest)>,
     pub(crate) requests: Vec<Request>,
-    /// Created namespaces, and the specs that created them; 0 for anybody else.
+    /// Created namespaces, each with the spec that created it, or 0 if no spec did.
     pub(crate) created_namespaces: Vec<(u32, u32)>,
     /// When the first and the last request arrived.
     pub(crate) time_range: Option<[String; 2]>,
 }
 
-/// Reads whole lines, after `skipped_lines` that were left out. With a schedule, only the requests of its run count.
+/// Summarizes the whole lines in `text`. `skipped_lines` is the number of overlong lines that were skipped before them.
+/// With a schedule, requests from outside the scheduled run are ignored.
 pub(crate) fn summarize_block(
     router: &Router,
     schedule: Option<&AlignedSchedule>,

@@ -1,4 +1,4 @@
-//! Brings JSON that is spread over several lines, or is one list, into the form of a log: one event per line.
+//! Converts audit events in multi-line JSON, or in one JSON list, to one event per line.
 
 use std::io::{self, Read};
 
@@ -7,7 +7,7 @@ use super::wrapped::LIST_KEYS;
 /// How much is read at a time.
 const CHUNK_BYTES: usize = 64 << 10;
 
-/// What a scanner of JSON has to remember.
+/// Tracks nesting and strings while scanning JSON.
 #[derive(Clone, Copy, Debug, Default)]
 struct ScanState {
     depth: usize,
@@ -36,9 +36,9 @@ impl ScanState {
     }
 }
 
-/// How deep events are in a text that begins like this: in a list, in an array, or at the top.
+/// The nesting depth of events, judged from the start of a file: 2 in a list object, 1 in an array, 0 at the top level.
 pub(super) fn event_depth(head: &[u8]) -> usize {
-    // A line of another log may begin with a bracket as well.
+    // A plain-text log line may also start with a bracket.
     let array = head.trim_ascii_start().strip_prefix(b"[");
     if array.is_some_and(|rest| rest.trim_ascii_start().starts_with(b"{")) {
         return 1;
@@ -57,7 +57,7 @@ pub(super) fn event_depth(head: &[u8]) -> usize {
     0
 }
 
-/// A reader that gives each object at a certain depth as a line, and leaves out all around them.
+/// A reader that yields each object at a given depth as one line, and drops the surrounding JSON.
 #[derive(Debug)]
 pub(super) struct JsonLinesReader<R> {
     input: R,
@@ -84,7 +84,7 @@ impl<R: Read> JsonLinesReader<R> {
             self.state.step(*byte);
             let inside = before.max(self.state.depth) > self.depth;
             if inside {
-                // A line break between two keys means nothing, and there is none in texts.
+                // Newlines are insignificant between JSON tokens, and cannot occur in strings.
                 self.ready.push(if *byte == b'\n' { b' ' } else { *byte });
             }
             if inside && self.state.depth == self.depth && before > self.depth {

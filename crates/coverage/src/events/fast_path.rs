@@ -1,7 +1,7 @@
-//! Reads events quickly that are written exactly as API servers write them: the same keys in the same order, and no
-//! blanks. Half of such a line repeats one shortly before it, and comparing is faster than parsing.
+//! A fast parser for audit events in the API server's exact format: fixed key order, and no whitespace. Half of such a
+//! line repeats values from recent lines, and comparing is faster than parsing.
 //!
-//! Any other line is left to the general parser. Unlike that one, this accepts control characters in texts.
+//! Any other line is left to the general parser. Unlike that parser, this one accepts control characters in strings.
 
 use std::borrow::Cow;
 
@@ -14,7 +14,7 @@ use super::record::{AuditRecord, ObjectRef, Status, User};
 /// How many values of a key are remembered.
 const CACHE_SIZE: usize = 16;
 
-/// What recent lines had.
+/// The parser's caches of values from recent lines.
 #[derive(Default)]
 pub(crate) struct FastEventParser<'a> {
     users: ValueCache<'a, User<'a>>,
@@ -23,14 +23,14 @@ pub(crate) struct FastEventParser<'a> {
     annotations: ValueCache<'a, IgnoredAny>,
 }
 
-/// Values as they were written, and what they mean; the latest first.
+/// Pairs of raw JSON and its parsed value, most recently used first.
 type ValueCache<'a, T> = Vec<(&'a str, T)>;
 
-/// The rest of a line.
+/// The unparsed remainder of a line.
 struct LineCursor<'a>(&'a str);
 
 impl<'a> FastEventParser<'a> {
-    /// The event in a line, if it has the usual form.
+    /// Parses a line; `None` if it is not in the API server's exact format.
     pub(super) fn read(&mut self, line: &'a str) -> Option<AuditRecord<'a>> {
         let (mut cursor, mut record) = (LineCursor(line), AuditRecord::default());
         record.api_version = cursor.text(r#"{"kind":"Event","apiVersion":"#)?;
@@ -63,8 +63,8 @@ impl<'a> FastEventParser<'a> {
     }
 }
 
-/// Each of these moves over a key and its value, or does not move at all. They are inlined, so that keys are compared
-/// as constants.
+/// Each method consumes a key and its value, or nothing at all. They are inlined, so that keys are compared as
+/// constants.
 impl<'a> LineCursor<'a> {
     #[inline(always)]
     fn value<T: Deserialize<'a>>(&mut self, key: &str) -> Option<(&'a str, T)> {
@@ -104,7 +104,7 @@ impl<'a> LineCursor<'a> {
     }
 }
 
-/// The JSON value that a text begins with: as it is written, and what it means.
+/// The JSON value at the start of a text, both raw and parsed.
 fn parse_leading_value<'a, T: Deserialize<'a>>(text: &'a str) -> Option<(&'a str, T)> {
     let mut values = serde_json::Deserializer::from_str(text).into_iter();
     let value = values.next()?.ok()?;

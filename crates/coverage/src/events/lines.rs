@@ -9,7 +9,7 @@ use super::record::{AuditRecord, Problem};
 use super::wrapped::{extract_events, start_of_object};
 use crate::request::redact_uri;
 
-/// The lines of a text. The last one needs no end.
+/// The lines of a text. The last one need not end with a newline.
 pub(crate) fn split_lines(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
     std::iter::from_fn(move || {
         let end = memchr::memchr(b'\n', text).map_or(text.len(), |at| at + 1);
@@ -17,10 +17,10 @@ pub(crate) fn split_lines(mut text: &[u8]) -> impl Iterator<Item = &[u8]> {
     })
 }
 
-/// Calls `on_event` with the event in a line, or with each one that is wrapped in it.
+/// Calls `on_event` for the event in a line, or for each event in a list or wrapper.
 ///
 /// # Errors
-/// When there is anything else. The other events of a list are still taken.
+/// If the line contains anything but events. The valid events of a list are still passed on.
 pub(crate) fn for_each_event<'a>(
     line: &'a [u8],
     fast_path: &mut FastEventParser<'a>,
@@ -30,7 +30,7 @@ pub(crate) fn for_each_event<'a>(
     if line.is_empty() {
         return Ok(());
     }
-    // Checking the whole line at once is faster than checking each of its texts.
+    // Validating UTF-8 for the whole line is faster than for each of its strings.
     let line = str::from_utf8(line).map_or_else(|_| String::from_utf8_lossy(line), Into::into);
     let fast_record = match line {
         Cow::Borrowed(line) if line.starts_with('{') => fast_path.read(line),
@@ -44,11 +44,11 @@ pub(crate) fn for_each_event<'a>(
     Ok(())
 }
 
-/// Turns what a webhook got into lines of a log that give the same answers, and that may be written to a disk: they
-/// have no bodies, no queries, and nothing that a proxy passes on.
+/// Converts an audit webhook's request body to log lines that give the same coverage, and are safe to store: they have
+/// no bodies, queries, or proxied paths.
 ///
 /// # Errors
-/// When it is neither an event nor a list with some. An empty list is fine.
+/// If the body is neither an event nor a list with at least one valid event. An empty list is accepted.
 pub fn redact_to_log_lines(body: &[u8]) -> Result<String, Problem> {
     let mut lines = String::new();
     let result = for_each_event(body, &mut FastEventParser::default(), |record| {

@@ -1,21 +1,21 @@
-//! Opens a log, however it is compressed and encoded.
+//! Opens an audit log, and detects its compression and text encoding.
 
 use std::io::{self, BufReader, Read};
 
 use encoding_rs_io::DecodeReaderBytes;
 use multibeam_files::{Gzip, read_head};
 
-/// How much of the beginning of a log decides its form.
+/// How many leading bytes are used to detect a log's format.
 pub(super) const HEAD_BYTES: usize = 64 << 10;
 
 /// Any reader.
 pub(crate) type BoxedReader = Box<dyn Read + Send>;
 
-/// Opens a log, whatever it is compressed with, as UTF-8. Also returns its beginning.
+/// Decompresses a log and decodes it to UTF-8. Returns its first bytes, and a reader of the whole log.
 pub(super) fn open_decoded(input: BoxedReader) -> io::Result<(Vec<u8>, BoxedReader)> {
     let (start, input) = peek_head(decompress(input)?)?;
     match start[..] {
-        // Windows writes these marks.
+        // Windows tools write these byte order marks.
         [0xef, 0xbb, 0xbf, ..] | [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
             peek_head(Box::new(DecodeReaderBytes::new(input)))
         }
@@ -23,7 +23,7 @@ pub(super) fn open_decoded(input: BoxedReader) -> io::Result<(Vec<u8>, BoxedRead
     }
 }
 
-/// Unpacks a log if it is packed.
+/// Decompresses a log if it is compressed.
 pub(super) fn decompress(mut input: BoxedReader) -> io::Result<BoxedReader> {
     let magic = read_head(&mut input, 4)?;
     let kind = <[u8; 4]>::try_from(magic.as_slice()).unwrap_or_default();
@@ -34,7 +34,7 @@ pub(super) fn decompress(mut input: BoxedReader) -> io::Result<BoxedReader> {
     };
     match kind {
         [0x1f, 0x8b, ..] => Ok(Box::new(Gzip::new(stream))),
-        // The second is a frame that can be skipped. pzstd begins with one.
+        // The second pattern is a skippable frame, which pzstd writes first.
         [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18] => {
             Ok(Box::new(zstd::Decoder::with_buffer(stream)?))
         }
@@ -45,21 +45,21 @@ pub(super) fn decompress(mut input: BoxedReader) -> io::Result<BoxedReader> {
     }
 }
 
-/// Reads the beginning, and gives back a reader of the whole.
+/// Returns the first bytes, and a reader that still yields the whole input.
 pub(super) fn peek_head(mut input: BoxedReader) -> io::Result<(Vec<u8>, BoxedReader)> {
     let mut head = Vec::new();
     let read_result = Read::by_ref(&mut input).take(HEAD_BYTES as u64).read_to_end(&mut head);
     let replay = io::Cursor::new(head.clone());
     let stream: BoxedReader = match read_result {
         Ok(_) => Box::new(replay.chain(input)),
-        // A file that is cut this early may still have events.
+        // A file that is truncated this early may still have events.
         Err(error) if !head.is_empty() => Box::new(replay.chain(DeferredError(Some(error)))),
         Err(error) => return Err(error),
     };
     Ok((head, stream))
 }
 
-/// Fails as another reader did.
+/// A reader that returns a stored error once.
 struct DeferredError(Option<io::Error>);
 
 impl Read for DeferredError {

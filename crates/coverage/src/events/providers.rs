@@ -1,4 +1,4 @@
-//! Makes audit events of the entries that providers keep instead of them.
+//! Converts the log entries of GKE and AKS to Kubernetes audit events.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use super::record::Status;
 /// The keys of an object, with their JSON.
 pub(super) type Fields<'a> = BTreeMap<String, &'a RawValue>;
 
-/// What Google's Cloud Audit Logs say about a request.
+/// The `protoPayload` of an entry in Google's Cloud Audit Logs.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 struct Payload {
@@ -23,7 +23,7 @@ struct Payload {
     resource_name: String,
     authentication_info: Sender,
     request_metadata: Sender,
-    /// A code of gRPC.
+    /// A gRPC status.
     status: Status,
 }
 
@@ -44,7 +44,7 @@ fn field<T: DeserializeOwned>(fields: &Fields<'_>, key: &str) -> Option<T> {
     serde_json::from_str(fields.get(key)?.get()).ok()
 }
 
-/// The event of an entry of GKE.
+/// Converts a GKE log entry to an audit event.
 pub(super) fn from_google(fields: &Fields<'_>) -> Option<Value> {
     let payload: Payload = field(fields, "protoPayload")?;
     let is_kubernetes =
@@ -76,7 +76,7 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
     let (resource, subresource) = kind.split_once('.').unwrap_or((kind, ""));
     let (namespace, rest) = match rest {
         ["namespaces", namespace, rest @ ..] if rest.first() == Some(&resource) => {
-            // A namespace may be named as being in itself.
+            // A namespace object may be listed as inside itself.
             (Some(*namespace).filter(|_| resource != "namespaces"), rest)
         }
         _ => (None, rest),
@@ -88,7 +88,7 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
     uri.push(resource);
     if !subresource.is_empty() {
         uri.extend([*after_resource.first()?, subresource]);
-        // After other subresources comes the name of what is created.
+        // Only `proxy` is followed by a path. Other subresources are followed by the name of the created object.
         uri.extend(after_resource.iter().skip(2).filter(|_| subresource == "proxy"));
     } else if !matches!(verb, "create" | "list" | "watch" | "deletecollection") {
         uri.push(after_resource.first()?);
@@ -97,7 +97,7 @@ fn resource_uri_and_object(method: &str, verb: &str, name: &str) -> Option<(Stri
     Some((uri.join("/"), json!({"resource": resource, "subresource": subresource, "name": name})))
 }
 
-/// The event of a row of the tables AKSAudit and AKSAuditAdmin.
+/// Converts a row of Azure's `AKSAudit` or `AKSAuditAdmin` table to an audit event.
 pub(super) fn from_azure(fields: &Fields<'_>) -> Option<Value> {
     let text = |key| field::<String>(fields, key);
     // Azure's client prints objects as text.

@@ -1,5 +1,5 @@
-//! An audit event, as far as coverage needs it. All else is skipped, above all the bodies of requests and answers,
-//! which may contain secrets.
+//! The fields of an audit event that API coverage needs. All others are skipped, especially request and response
+//! bodies, which may contain secrets.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,14 +7,14 @@ use std::fmt;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
-/// A line that is no audit event.
+/// Why a line is not an audit event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Problem {
-    /// It ends too early: the log was cut, or is still being written.
+    /// It is incomplete: the log was truncated, or is still being written.
     Cut,
     /// It is not JSON.
     Syntax,
-    /// It is JSON, but no audit event.
+    /// It is JSON, but not an audit event.
     Other,
     /// It is too long.
     Long,
@@ -101,7 +101,7 @@ impl AuditRecord<'_> {
         [self.username(), self.source_ips.map_or("", RawValue::get)].map(str::to_owned)
     }
 
-    /// The namespace of the service account that sent the request, as pods do.
+    /// The namespace of the service account that sent the request, if one did.
     pub(crate) fn service_account_namespace(&self) -> Option<&str> {
         Some(self.username().strip_prefix("system:serviceaccount:")?.split_once(':')?.0)
     }
@@ -120,10 +120,10 @@ impl AuditRecord<'_> {
         Some(&*object.name).filter(|name| created && is_namespace && !name.is_empty())
     }
 
-    /// A number for the request. All events of a request have the same, and others practically never. Clients can
-    /// choose the audit id, so the time belongs to it.
+    /// A hash that all events of one request share, and other requests practically never. It includes the timestamp,
+    /// because clients can choose the audit id.
     pub(crate) fn identity_hash(&self) -> u64 {
-        // FNV-1a, with the last steps of MurmurHash3 to spread it over all bits. The numbers are stored.
+        // FNV-1a, with MurmurHash3's finalizer to mix all bits. The hashes are stored, so this must not change.
         let bytes = self.audit_id.bytes().chain(self.request_received_timestamp.bytes());
         let mut hash = bytes.fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

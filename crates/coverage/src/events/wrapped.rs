@@ -1,4 +1,4 @@
-//! Finds events in what log services and their clients put around them.
+//! Extracts audit events from the JSON envelopes of logging services and their clients.
 
 use std::collections::BTreeMap;
 
@@ -8,13 +8,13 @@ use serde_json::value::RawValue;
 use super::providers::{Fields, from_azure, from_google};
 use super::record::{AuditRecord, Problem};
 
-/// The keys of lists: of webhooks, of CloudWatch and its subscriptions and queries, of Azure's Event Hubs, and of
-/// Google's API.
+/// The keys that hold lists of events in audit webhooks, CloudWatch (including subscriptions and queries), Azure Event
+/// Hubs, and Google's API.
 pub(super) const LIST_KEYS: [&str; 6] =
     ["items", "events", "logEvents", "results", "records", "entries"];
 
-/// The keys of one event, as an object or as text: in Azure's storage accounts and Log Analytics, in CloudWatch, in
-/// Docker's and Fluent Bit's files, and in Google's entries for other clusters than GKE's.
+/// The keys that hold one event, as an object or a string, in Azure storage accounts and Log Analytics, CloudWatch,
+/// Docker and Fluent Bit files, and Google's entries for non-GKE clusters.
 const WRAPPER_KEYS: [&str; 7] =
     ["properties", "log_s", "message", "@message", "log", "jsonPayload", "textPayload"];
 
@@ -23,15 +23,15 @@ const MAX_NESTING: usize = 8;
 
 type EventCallback<'t> = dyn FnMut(&AuditRecord<'_>) + 't;
 
-/// Takes the events of a line. There may be text before, between, and after its JSON, such as the name of a node.
+/// Calls `on_event` for each event in a line. Text around the JSON values, such as a node name, is ignored.
 ///
 /// # Errors
-/// The first thing that is no event. The others are still taken.
+/// For the first value that is not an event. The other events are still passed on.
 pub(super) fn extract_events(line: &str, on_event: &mut EventCallback<'_>) -> Result<(), Problem> {
     extract_from_text(line, MAX_NESTING, on_event)
 }
 
-/// Where the first object with a key begins.
+/// The offset of the first non-empty JSON object.
 pub(super) fn start_of_object(text: &str) -> Option<usize> {
     let mut braces = text.match_indices('{').map(|(at, _)| at);
     braces.find(|at| text[at + 1..].trim_start().starts_with('"'))
@@ -58,7 +58,7 @@ fn extract_from_text(
         combined = Some(combined.unwrap_or(Ok(())).and(result));
         rest = &rest[at + values.byte_offset()..];
     }
-    // A list that is cut between two of its events has lost the others.
+    // A list that is truncated between two events is still an error, because the later events are lost.
     if whole_text_problem == Problem::Cut {
         Err(whole_text_problem)
     } else {

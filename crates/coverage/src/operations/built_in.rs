@@ -1,5 +1,5 @@
-//! The operations of the releases of Kubernetes that are built in. Most things that an OpenAPI description says
-//! about an operation follow from its path, so the table has only the rest.
+//! The built-in table of API operations for each Kubernetes release. Most of an operation's OpenAPI metadata can be
+//! derived from its path, so the table stores only the rest.
 
 use std::collections::BTreeSet;
 
@@ -11,9 +11,10 @@ use super::{Method, Operation, group_version};
 /// kind of its objects, and the name of the operation for each method. Up to v1.36 they are facts from
 /// Kubernetes' `swagger.json`.
 ///
-/// Later releases follow APISnoop (kubernetes-sigs/apisnoop), which describes Kubernetes' main branch, not a tag: v1.37
-/// its data of 2026-09-05 (the start of v1.38), and v1.38 that of 2026-11-23. The resources that it adds have the usual
-/// operations, and the totals are APISnoop's: 971 and 951. It has no `/watch/` paths; these follow from the others.
+/// Later releases follow APISnoop (kubernetes-sigs/apisnoop), which describes Kubernetes' main branch, not a tag. v1.37
+/// uses its data of 2026-09-05 (the start of v1.38), and v1.38 its data of 2026-11-23. New resources have the usual
+/// operations, and the totals match APISnoop's: 971 and 951. APISnoop has no `/watch/` paths, so these are derived from
+/// the others.
 const TABLE: &str = include_str!("../../data/operations.tsv");
 
 /// A built-in operation, and the releases that have it.
@@ -91,8 +92,8 @@ fn operation(method: Method, name: &str, path: &str, kind: &str) -> Operation {
     }
 }
 
-/// The first tag of the operations at a path, without its version: `rbac.authorization.k8s.io` becomes
-/// `rbacAuthorization`.
+/// The category (first OpenAPI tag, without its version) of the operations at a path: `rbac.authorization.k8s.io`
+/// becomes `rbacAuthorization`.
 fn category(path: &str) -> String {
     let group = match group_version(path) {
         Some(("", _)) => return "core".to_owned(),
@@ -112,7 +113,7 @@ fn category(path: &str) -> String {
     category
 }
 
-/// What an operation does, as `x-kubernetes-action` says it.
+/// The `x-kubernetes-action` of an operation.
 fn action(method: Method, path: &str) -> &'static str {
     let parts: Vec<&str> = path.split('/').collect();
     let last = parts.last().copied().unwrap_or_default();

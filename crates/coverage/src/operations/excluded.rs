@@ -6,9 +6,9 @@ use super::built_in::parse_release_ranges;
 
 /// Tab-separated columns: operation, list, the releases whose list has it, reason, link.
 ///
-/// The lists of v1.37 and v1.38 are inferred: that of v1.36, and the new stable subresources that no test uses. That
-/// leaves as many eligible operations as APISnoop counted on 2026-09-05 and 2026-11-23 (602, and the two of OpenID).
-/// Kubernetes' reasons for the new entries are not known, nor whether an operation is pending.
+/// The lists of v1.37 and v1.38 are inferred: the list of v1.36, plus the new stable subresources that no test uses.
+/// This leaves as many eligible operations as APISnoop counted on 2026-09-05 and 2026-11-23 (602, plus two for OpenID).
+/// For the new entries, Kubernetes' reasons and the pending status are unknown.
 const TABLE: &str = include_str!("../../data/not-eligible.tsv");
 
 /// An operation that needs no conformance test.
@@ -18,9 +18,9 @@ pub struct ExcludedOperation {
     pub operation: &'static str,
     /// Whether it will need one, but not yet.
     pub pending: bool,
-    /// Why.
+    /// The reason for the exclusion.
     pub reason: &'static str,
-    /// Where that was decided.
+    /// A link to the decision.
     pub link: &'static str,
 }
 
@@ -40,7 +40,7 @@ pub fn excluded(release: Minor) -> Vec<ExcludedOperation> {
     entries.collect()
 }
 
-/// The release whose list is used for this one.
+/// The release whose exclusion list applies to `release`.
 pub(crate) fn exclusion_list_release(release: Minor) -> Option<Minor> {
     let lists = || {
         rows().flat_map(|row| row.get(2).map(|cell| parse_release_ranges(cell)).unwrap_or_default())

@@ -1,7 +1,7 @@
-//! Lists of operations that users write.
+//! Parses user-supplied lists of API operation names.
 
-/// The names in lines, in the first column of a table, or in one of Kubernetes' YAML files, whose entries are `- NAME`
-/// or `- endpoint: NAME`.
+/// Extracts operation names from plain lines, the first column of a table, or Kubernetes' YAML lists, whose entries are
+/// `- NAME` or `- endpoint: NAME`.
 pub fn names_in(text: &str) -> impl Iterator<Item = &str> {
     let names = text.split(['\n', '\r']).filter_map(|line| {
         let line = line.split(" #").next()?.trim();

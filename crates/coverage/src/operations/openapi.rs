@@ -1,4 +1,4 @@
-//! Operations from an OpenAPI description: Kubernetes' `swagger.json`, or what a cluster answers at `/openapi/v2`.
+//! Parses API operations from an OpenAPI description: Kubernetes' `swagger.json`, or a cluster's `/openapi/v2`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -11,7 +11,7 @@ use serde_json::value::RawValue;
 
 use super::{Method, Operation, all_built_in, group_version};
 
-/// Definitions of Kubernetes' own objects begin with one of these.
+/// The prefixes of schema references to built-in Kubernetes types.
 const BUILT_IN_TYPE_PREFIXES: [&str; 3] = [
     "#/definitions/io.k8s.api.",
     "#/definitions/io.k8s.kube-aggregator.",
@@ -24,10 +24,10 @@ const MAX_PATHS: usize = 50_000;
 /// How long a path may be.
 const MAX_PATH_BYTES: usize = 1 << 10;
 
-/// How much a description may say about one path. Kubernetes says up to 20 kB.
+/// The size limit for the JSON of one path. Kubernetes needs up to 20 kB.
 const MAX_ENTRY_BYTES: usize = 1 << 20;
 
-/// What an OpenAPI description says about operations.
+/// The release and operations of an OpenAPI description.
 #[derive(Debug)]
 pub struct Description {
     /// The release, if the description names one.
@@ -36,15 +36,15 @@ pub struct Description {
     pub operations: Vec<Operation>,
 }
 
-/// A file is no OpenAPI description.
+/// Why a file is not a usable OpenAPI description.
 #[derive(Debug, thiserror::Error)]
 pub enum DescriptionError {
-    /// It is not JSON, or something else.
+    /// It is not JSON, or does not have the expected structure.
     #[error(
         "expected an OpenAPI description of version 2 (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
     )]
     Json(#[source] serde_json::Error),
-    /// Version 3 describes each group by itself.
+    /// It is OpenAPI 3 or later, which has a separate document for each group.
     #[error(
         "expected an OpenAPI description of version 2, found version {0} (hint: `kubectl get --raw /openapi/v2` prints that of a cluster)"
     )]
@@ -63,7 +63,7 @@ struct Document {
     paths: Paths,
 }
 
-/// What is kept of each path. They are read one by one, so that the memory depends only on the limits.
+/// The data extracted from `paths`. Paths are parsed one at a time, so that the limits bound memory use.
 #[derive(Default)]
 struct Paths {
     operations: Vec<Operation>,
@@ -127,7 +127,7 @@ impl Description {
     /// Reads a description.
     ///
     /// # Errors
-    /// When it is none.
+    /// If the bytes are not an OpenAPI 2 description with operations.
     pub fn parse(bytes: &[u8]) -> Result<Self, DescriptionError> {
         let text = decode(bytes);
         let bytes = text.as_deref().map_or(bytes, str::as_bytes);
@@ -188,7 +188,7 @@ impl<'de> Visitor<'de> for Paths {
             for (method, entry) in
                 entries.by_method().filter_map(|(method, entry)| Some((method, entry?)))
             {
-                // The scale of a custom resource is an object of Kubernetes.
+                // The `scale` subresource returns a built-in type even for custom resources.
                 if entry.returns_built_in_type() && !path.ends_with("/scale") {
                     self.built_in_groups.insert(group(&path).to_owned());
                 }
@@ -202,7 +202,6 @@ impl<'de> Visitor<'de> for Paths {
 }
 
 impl Entry {
-    /// Whether the operation answers with an object that Kubernetes defines.
     fn returns_built_in_type(&self) -> bool {
         let mut objects = self
             .responses

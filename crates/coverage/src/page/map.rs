@@ -1,4 +1,4 @@
-//! An icicle of the API: levels, their groups, and their operations.
+//! Renders the coverage report's icicle chart of the Kubernetes API: stability levels, groups, and operations.
 
 use multibeam_pages::{Column, Markup, State, badge, html, more, table, visible};
 
@@ -20,7 +20,7 @@ pub(super) fn state_and_legend(coverage: &Coverage) -> (State, &'static str) {
     STATES[reasons.iter().position(|holds| *holds).unwrap_or(reasons.len())]
 }
 
-/// The map of sorted operations, and its figures as a table. Each operation leads to its row.
+/// Renders the chart of sorted operations, and its counts as a table. Each operation links to its row in the report.
 pub(super) fn render_map(sorted_operations: &[&Coverage]) -> Markup {
     let mut rows = 0..;
     html! {

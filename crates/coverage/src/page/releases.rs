@@ -1,4 +1,4 @@
-//! What each release added and covered, as a chart and as a table.
+//! Renders the chart and table of how many API operations each Kubernetes release added and covered.
 
 use multibeam_pages::{Column, Markup, State, badge, html, table};
 
@@ -7,10 +7,10 @@ use crate::answers::Progress;
 /// The height of the highest column, in pixels.
 const MAX_COLUMN_HEIGHT: i64 = 180;
 
-/// The room for a line of text above and below the columns.
+/// The height of the labels above and below the columns, in pixels.
 const LABEL_HEIGHT: i64 = 22;
 
-/// The parts of a column, from the bottom.
+/// The parts of a column, from the bottom. "Old debt" means operations of earlier releases that are still untested.
 const PARTS: [(State, &str); 4] = [
     (State::Passed, "covered before"),
     (State::Running, "covered in this release"),

@@ -18,21 +18,21 @@ use crate::matching::Router;
 use crate::schedule::{AlignedSchedule, ProcessActivity, Schedule};
 use crate::spec;
 
-/// How many lines without an event are named.
+/// How many invalid lines are reported individually.
 const MAX_REPORTED_LINES: usize = 5;
 
 /// Audit logs that belong together: of one cluster, or of one job.
 #[derive(Clone, Debug)]
 pub struct Log {
-    /// Files, or directories with them.
+    /// Log files, or directories that contain them.
     pub paths: Vec<PathBuf>,
-    /// The name under which the store keeps what they say.
+    /// The run name under which the requests are stored.
     pub run: String,
-    /// The release of the API server. Otherwise the programs in the log tell it.
+    /// The release of the API server. If `None`, it is inferred from the user agents in the log.
     pub release: Option<Minor>,
 }
 
-/// What was added.
+/// The result of adding audit logs to a store.
 #[derive(Debug, Default)]
 pub struct ImportSummary {
     /// The audit events in the logs.
@@ -43,15 +43,15 @@ pub struct ImportSummary {
     pub files: usize,
     /// The release of the API server.
     pub release: Option<Minor>,
-    /// Lines that are no audit event, the first of them by name.
+    /// The first few lines that are not audit events: file, line number, and problem.
     pub lines: Vec<(PathBuf, u64, Problem)>,
-    /// How many there were in all.
+    /// The total number of lines that are not audit events.
     pub problems: u64,
     /// Files that could not be read to their end.
     pub cut: Vec<TruncatedFile>,
-    /// Files in directories and archives that are named like audit logs, but do not begin like one.
+    /// Files in directories and archives that are named like audit logs, but have other content.
     pub skipped: Vec<PathBuf>,
-    /// The release that the control plane names in the log, if that is another than was given.
+    /// The release that the control plane reports in the log, if it differs from the given one.
     pub other_release: Option<Minor>,
     /// Whether the store had a run of this name before.
     pub had_run: bool,
@@ -60,20 +60,20 @@ pub struct ImportSummary {
 /// A file that could not be read to its end.
 #[derive(Debug)]
 pub struct TruncatedFile {
-    /// Which.
+    /// The path of the file.
     pub path: PathBuf,
-    /// What happened.
+    /// The error that ended the read.
     pub error: io::Error,
 }
 
-/// What a log says about its release: the best witness so far.
+/// The most reliable release seen in a user agent so far, with its weight.
 type ReleaseHint = Option<(u8, Minor)>;
 
-/// A change that adds logs.
+/// The state of a transaction that adds logs.
 struct LogImport<'s> {
     transaction: Transaction<'s>,
     run_id: i64,
-    /// The ids behind the answers of the router.
+    /// The database id for each operation index of the router.
     operation_ids: Vec<i64>,
     summary: ImportSummary,
     seen: SeenRequests,
@@ -92,7 +92,7 @@ impl Store {
         self.add_files(log, &find_log_files(&log.paths)?, None)
     }
 
-    /// Adds only the requests of a run, also from the files that its logs were rotated to.
+    /// Adds only the requests that belong to the run whose timeline is `schedule`. Rotated log files are read too.
     ///
     /// # Errors
     /// As [`Store::add`].
@@ -102,7 +102,7 @@ impl Store {
         let files = find_log_files(&paths)?;
         let mut activity = ProcessActivity::default();
         for path in &files.logs {
-            // What is cut or skipped is reported when it is counted.
+            // Truncated and skipped files are reported in the second pass.
             each_file(path, |_, item| {
                 let LogCandidate::Log(input) = item else { return Ok(()) };
                 let merge = |item| {
@@ -116,7 +116,7 @@ impl Store {
         self.add_files(log, &files, Some(&schedule.align(activity)))
     }
 
-    /// Adds whole lines of a log. Its paths only name it in errors.
+    /// Adds whole log lines from memory. `log.paths` is only used in error messages.
     ///
     /// # Errors
     /// As [`Store::add`].
@@ -142,8 +142,7 @@ impl Store {
         })
     }
 
-    /// Removes a run, and those whose names go on after a slash. Their logs can be added again then. Returns their
-    /// names.
+    /// Removes a run and all runs named `RUN/...`, so that their logs can be added again. Returns their names.
     ///
     /// # Errors
     /// When there is no such run, or the store cannot be written.
@@ -151,8 +150,8 @@ impl Store {
         self.scope(None, Some(run))?;
         let transaction = self.write_transaction()?;
         let matching_runs = "runs where instr(name || '/', ?1 || '/') = 1";
-        // Runs that were converted from format 1 share rows. Those are forgotten for all of them, or else the log could
-        // not be added again.
+        // Runs that were migrated from format 1 share rows. Delete those rows for all runs, or else the log could not
+        // be added again.
         let seen_rows = format!(
             "select minute, requests from seen where run in (select id from {matching_runs})"
         );
@@ -203,8 +202,8 @@ impl Store {
     }
 }
 
-/// Whether what came before an error may be wrong, unlike with a file that is only cut. The decoders of gzip, zstd,
-/// zip, and tar have no kind of error for that.
+/// Whether an error means corruption, so that the data before it may be wrong, rather than truncation. The gzip, zstd,
+/// zip, and tar decoders have no error kind for this.
 fn is_corruption(error: &io::Error) -> bool {
     let text = error.to_string().to_lowercase();
     text.contains("checksum") || text.contains("corrupt")
@@ -263,7 +262,7 @@ impl LogImport<'_> {
         Ok(())
     }
 
-    /// Stores all that was counted. `previous_release` is the release of the earlier logs of the run.
+    /// Stores the counts and commits. `previous_release` is the release of the run's earlier logs.
     fn finish(
         mut self,
         log: &Log,
@@ -295,7 +294,7 @@ impl LogImport<'_> {
             had_run: previous_release.is_some(),
             ..self.summary
         };
-        // The answer to a request that is known can still tell who owns a namespace.
+        // The response to an already counted request can still reveal who owns a namespace.
         let owners_changed = previous_release == Some(log_release)
             && self.tally.save_namespace_owners(&self.transaction, self.run_id)?;
         if summary.requests == 0 && !owners_changed {
@@ -327,7 +326,7 @@ impl LogImport<'_> {
     }
 }
 
-/// Visits a log, or what an archive has.
+/// Visits a log, or each member of an archive.
 fn each_file(
     path: &Path,
     mut visit: impl FnMut(&Path, LogCandidate) -> Result<(), StoreError>,
@@ -344,7 +343,7 @@ impl ImportSummary {
     }
 }
 
-/// Looks for programs that name the release of the API server.
+/// Updates the hint from the user agents that reveal the API server's release.
 fn update_release_hint(release_hint: &mut ReleaseHint, block: &BlockSummary) {
     for agent in block.interner.texts() {
         let Some((weight, version)) = spec::weighted_version(agent) else { continue };
@@ -375,7 +374,8 @@ fn find_or_create_run(
     Ok((transaction.last_insert_rowid(), None))
 }
 
-/// Checks that the store has operations for a release.
+/// Checks that the store has operations for a release. With `may_borrow_operations`, an unknown release gets a copy of
+/// the previous release's operations.
 fn ensure_operations(
     transaction: &Transaction<'_>,
     log_release: Minor,
@@ -390,7 +390,7 @@ fn ensure_operations(
     .ok_or(StoreError::Operations(log_release))
 }
 
-/// Completes the row of a run.
+/// Updates a run's release, request count, and time range.
 fn update_run(
     transaction: &Transaction<'_>,
     run: i64,

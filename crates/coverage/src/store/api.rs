@@ -1,4 +1,5 @@
-//! The operations of releases in the store: those that are built in, and those of OpenAPI descriptions.
+//! Writes each Kubernetes release's API operations to the coverage store, from the built-in table or from an OpenAPI
+//! description.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use super::{Store, StoreError, encode_release};
 use crate::matching::Router;
 use crate::operations::{Levels, Method, Operation, all_built_in, built_in, excluded, releases};
 
-/// Adds what is built in, for releases that the store does not know yet.
+/// Adds the built-in operations and tests, for releases that the store does not know yet or that have so far borrowed
+/// an earlier release's operations.
 pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
     let stored_releases: BTreeSet<i64> = database
         .prepare("select release from releases")?
@@ -41,7 +43,7 @@ pub(super) fn add_built_in(database: &Connection) -> rusqlite::Result<()> {
     replace_conformance_tests(database)
 }
 
-/// Adds a release with the operations of the last one before it. Returns whether there is one.
+/// Adds a release with the previous release's operations. Returns false if there is no previous release.
 pub(super) fn add_release_with_borrowed_operations(
     database: &Connection,
     release: Minor,
@@ -66,7 +68,7 @@ pub(super) fn replace_conformance_tests(database: &Connection) -> rusqlite::Resu
     Ok(())
 }
 
-/// Adds a release with its operations. Those that the store has for it stay.
+/// Adds a release with its operations. Its existing operations are kept.
 fn add_release<'a>(
     database: &Connection,
     release: Minor,
@@ -119,8 +121,8 @@ fn apisnoop_name(release: Minor) -> String {
     format!("{}.{}.0", release.major, release.minor)
 }
 
-/// A router for the operations of all releases, and their ids. Whether the release of a log has an operation is
-/// decided when answers are read.
+/// A router for the operations of all releases, and their ids. Whether a log's release serves an operation is decided
+/// at query time.
 pub(super) fn load_router(database: &Connection) -> rusqlite::Result<(Vec<i64>, Router)> {
     let mut rows = database.prepare("select id, method, path from operations order by id")?;
     let rows = rows.query_map([], |row| Ok((row.get(0)?, row.get(1)?, row.get(2)?)))?;
@@ -133,7 +135,7 @@ pub(super) fn load_router(database: &Connection) -> rusqlite::Result<(Vec<i64>, 
     Ok((routes.iter().map(|(id, ..)| *id).collect(), router))
 }
 
-/// Gives requests that had no operation the one that the store has now.
+/// Matches previously unmatched requests against the store's current operations.
 fn match_again(database: &Connection) -> rusqlite::Result<()> {
     let (operations, router) = load_router(database)?;
     let misses: Vec<(i64, String, String)> = database
@@ -154,8 +156,8 @@ fn match_again(database: &Connection) -> rusqlite::Result<()> {
 }
 
 impl Store {
-    /// Adds the operations of a release from an OpenAPI description. Those that the store has stay, because a cluster
-    /// describes only what it serves. Requests that were added before count for the new operations too.
+    /// Adds a release's operations from an OpenAPI description. Existing operations are kept, because a cluster
+    /// describes only the APIs that it serves. Earlier requests also count for the new operations.
     ///
     /// # Errors
     /// When the store cannot be written.

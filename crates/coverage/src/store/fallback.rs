@@ -1,4 +1,5 @@
-//! Releases that are newer than what the store knows.
+//! Fallbacks for Kubernetes releases that are newer than the coverage store's data: they borrow the API operations or
+//! the exclusion list of an earlier release.
 
 use std::fmt;
 
@@ -8,11 +9,11 @@ use rusqlite::{Connection, OptionalExtension as _};
 use super::{Store, StoreError, decode_release, encode_release};
 use crate::operations::exclusion_list_release;
 
-/// Which releases have the operations of an earlier one. Only stores that need this table have it.
+/// Records which releases have borrowed an earlier release's operations. The table is created on demand.
 const CREATE_BORROWED_TABLE: &str =
     "create table if not exists borrowed (release integer primary key, earlier integer not null)";
 
-/// What an answer about a release takes from an earlier one.
+/// A warning that the results for a release rely on an earlier release's data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ReleaseFallback {
@@ -48,13 +49,13 @@ impl fmt::Display for ReleaseFallback {
 }
 
 impl Store {
-    /// From now on, a log of an unknown release is added with the operations of the last release before it, until
-    /// its own are known. [`Store::outdated`] tells of that.
+    /// Allows adding logs of an unknown release, which uses the previous release's operations until its own are known.
+    /// [`Store::outdated`] reports this.
     pub fn borrow_operations(&mut self) {
         self.may_borrow_operations = true;
     }
 
-    /// What answers about a release take from an earlier one.
+    /// The fallback that the results for a release rely on, if any.
     ///
     /// # Errors
     /// When the store cannot be read.
@@ -80,7 +81,7 @@ pub(super) fn borrowed_from(
         .optional()
 }
 
-/// Gives a release the operations of the last one before it. Returns whether there is one.
+/// Copies the previous release's operations to `borrower`. Returns false if there is no previous release.
 pub(super) fn borrow_from_previous(
     database: &Connection,
     borrower: Minor,
@@ -100,7 +101,7 @@ pub(super) fn borrow_from_previous(
     Ok(inserted > 0)
 }
 
-/// Takes back what a release has borrowed.
+/// Removes the operations that a release has borrowed.
 pub(super) fn remove_borrowed(database: &Connection, borrower: Minor) -> rusqlite::Result<()> {
     if borrowed_from(database, borrower)?.is_some() {
         database.execute("delete from served where release = ?", [encode_release(borrower)])?;

@@ -6,16 +6,16 @@ use std::path::{Path, PathBuf};
 use super::StoreError;
 use crate::events::is_log_or_archive;
 
-/// The files at some paths.
+/// The result of searching paths for audit logs.
 #[derive(Debug, Default)]
 pub(super) struct LogFiles {
-    /// In directories, these are all that look like audit logs, and archives.
+    /// The files that were named directly, and the audit logs and archives in directories.
     pub(super) logs: Vec<PathBuf>,
-    /// Files in directories that are named like audit logs, but do not begin like one.
+    /// Files in directories that are named like audit logs, but have other content.
     pub(super) skipped: Vec<PathBuf>,
 }
 
-/// Finds the files at some paths.
+/// Searches files and directory trees for audit logs.
 pub(super) fn find_log_files(paths: &[PathBuf]) -> Result<LogFiles, StoreError> {
     let mut files = LogFiles::default();
     let mut pending: Vec<PathBuf> = paths.iter().rev().cloned().collect();
@@ -26,7 +26,7 @@ pub(super) fn find_log_files(paths: &[PathBuf]) -> Result<LogFiles, StoreError> 
             for entry in fs::read_dir(&path).map_err(read_error)? {
                 let entry = entry.map_err(read_error)?;
                 let path = entry.path();
-                // Links to directories are not followed: they may lead to one above.
+                // Links to directories are not followed, because they may form a cycle.
                 if entry.file_type().map_err(read_error)?.is_dir()
                     || path.is_file() && is_log_or_archive(&path)
                 {
@@ -49,7 +49,7 @@ fn has_content(path: &Path) -> bool {
     fs::metadata(path).is_ok_and(|file| file.is_file() && file.len() > 0)
 }
 
-/// Whether a file has the name of an audit log, or of an archive with some.
+/// Whether a file is named like an audit log, or an archive of them.
 pub(super) fn has_log_name(path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let extensions = [".log", ".json", ".csv", ".tar", ".zip", ".xz", ".bz2", ".7z"];
@@ -58,8 +58,8 @@ pub(super) fn has_log_name(path: &Path) -> bool {
         && extensions.iter().any(|extension| name.contains(extension))
 }
 
-/// The files that a log was rotated to, and then the log itself. API servers put the time before its ending
-/// (`audit-2026-12-18T17-39-43.549.log`), and logrotate puts a number after it (`audit.log.1`).
+/// A log's rotated files, followed by the log itself. API servers put a timestamp before the extension
+/// (`audit-2026-12-18T17-39-43.549.log`), and logrotate appends a number (`audit.log.1`).
 pub(super) fn with_rotated_files(log: &Path) -> Vec<PathBuf> {
     let [name, stem] =
         [log.file_name(), log.file_stem()].map(|part| part.unwrap_or_default().to_string_lossy());

@@ -1,17 +1,17 @@
-//! Which requests were counted already. So the same log can be added twice, or once more after it has grown.
+//! Deduplicates requests, so that an audit log can be added to the coverage store twice, or again after it has grown.
 //!
-//! Requests arrive in the order of time. Only the numbers of the minutes in use are in memory, the others are in the
-//! database.
+//! Requests arrive in time order, so their hashes are grouped by minute. Only recently used minutes are in memory; the
+//! others are in the database.
 
 use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasherDefault, Hasher};
 
 use rusqlite::{Connection, params};
 
-/// When this many requests have come into memory, minutes that are no longer in use leave it.
+/// After this many requests are added or loaded, unused minutes are evicted from memory.
 const EVICTION_INTERVAL: usize = 1 << 20;
 
-/// The numbers of requests are spread evenly, so they need no other hash.
+/// Requests are already identified by well-distributed hashes, so they are not hashed again.
 #[derive(Debug, Default)]
 struct IdentityHasher(u64);
 
@@ -43,12 +43,12 @@ pub(super) struct SeenRequests {
     /// The run that new requests belong to.
     run: i64,
     minutes: BTreeMap<i64, MinuteBucket>,
-    /// How many requests have come into memory since the last turn.
+    /// How many requests were added or loaded since the last eviction.
     since_eviction: usize,
 }
 
 impl SeenRequests {
-    /// Prepares to add requests to a run. The requests of all other runs are known as well.
+    /// Prepares to add requests to a run. Requests of all other runs also count as seen.
     pub(super) fn new(run: i64) -> Self {
         Self { run, minutes: BTreeMap::new(), since_eviction: 0 }
     }
@@ -64,7 +64,7 @@ impl SeenRequests {
             Some(bucket) => bucket,
             None => {
                 let loaded = load(database, minute)?;
-                // Two very full minutes must not push each other out again and again.
+                // The cap keeps two very busy minutes from evicting each other repeatedly.
                 self.since_eviction += loaded.requests.len().min(EVICTION_INTERVAL / 4);
                 self.minutes.entry(minute).or_insert(loaded)
             }
@@ -81,7 +81,7 @@ impl SeenRequests {
         Ok(is_new)
     }
 
-    /// Writes what is new, and forgets minutes that were not used since the last time.
+    /// Writes the unsaved requests, and evicts minutes that were not used since the last call.
     pub(super) fn save(&mut self, database: &Connection) -> rusqlite::Result<()> {
         self.since_eviction = 0;
         let mut write = database.prepare("insert into seen values (?, ?, ?)")?;

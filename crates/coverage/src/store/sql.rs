@@ -7,10 +7,10 @@ use rusqlite::types::ValueRef;
 
 use super::{Store, StoreError};
 
-/// APISnoop keeps its relations in several schemas. Here they are all in one, which has these names as well.
+/// APISnoop's schema names. The store has one schema, which is also attached under each of these names.
 const SCHEMAS: [&str; 3] = ["public", "conformance", "testing"];
 
-/// A value in an answer.
+/// A value in a query result.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Cell {
     /// No value.
@@ -23,10 +23,10 @@ pub enum Cell {
     Text(String),
 }
 
-/// The answer to a query.
+/// The result of an SQL query.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Answer {
-    /// The names of the columns. They differ: the second `endpoint` is called `endpoint:2`.
+    /// The column names, made unique: a second `endpoint` is called `endpoint:2`.
     pub columns: Vec<String>,
     /// The rows.
     pub rows: Vec<Vec<Cell>>,
@@ -47,10 +47,10 @@ impl Store {
         Ok(store)
     }
 
-    /// Answers a query.
+    /// Runs a query.
     ///
     /// # Errors
-    /// When it is not valid, or wants to change something.
+    /// If the query is invalid, or tries to modify the store.
     pub fn query(&self, query: &str) -> Result<Answer, StoreError> {
         run_query(&self.database, query).map_err(|error| StoreError::Query(error.to_string()))
     }

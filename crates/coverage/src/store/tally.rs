@@ -1,4 +1,4 @@
-//! Counts requests by user agent, operation, and test.
+//! Counts audit log requests by user agent, operation, and test, and writes the counts to the coverage store.
 
 use rusqlite::{Connection, OptionalExtension as _, Statement, params};
 
@@ -15,14 +15,14 @@ const MAX_IN_MEMORY: usize = 100_000;
 pub(super) struct RequestTally {
     interner: Interner,
     counts: Map<RequestKey, (u64, ExampleRequest)>,
-    /// The spec that created a namespace, by the numbers of their texts; 0 if others have as well.
+    /// Maps each namespace to the spec that created it, both interned; 0 if it has no single such spec.
     namespace_owners: Map<u32, u32>,
-    /// New requests in all.
+    /// The total number of new requests.
     pub(super) requests: u64,
 }
 
 impl RequestTally {
-    /// Adds the requests of some lines that were not seen before.
+    /// Counts the requests of a block that were not seen before.
     pub(super) fn add(
         &mut self,
         database: &Connection,
@@ -64,7 +64,7 @@ impl RequestTally {
         self.interner.len() > MAX_IN_MEMORY || self.counts.len() > MAX_IN_MEMORY
     }
 
-    /// Stores the counts for a run, and begins anew. `operations` are the ids behind the answers of the router.
+    /// Stores the counts for a run, and resets them. `operations` has the database id for each index of the router.
     pub(super) fn save(
         &mut self,
         database: &Connection,
@@ -104,7 +104,7 @@ impl RequestTally {
         Ok(())
     }
 
-    /// Stores who created which namespace. Returns whether any of that is news.
+    /// Stores which spec created which namespace. Returns whether any row changed.
     pub(super) fn save_namespace_owners(
         &mut self,
         database: &Connection,
@@ -122,7 +122,8 @@ impl RequestTally {
         Ok(changed > 0)
     }
 
-    /// For each namespace in the counts, the spec that owns it, or 0. Earlier logs of the run may have told that.
+    /// For each namespace in the counts, the spec that owns it, or 0. The owner may be known from the run's earlier
+    /// logs.
     fn load_namespace_owners(
         &self,
         database: &Connection,
@@ -141,7 +142,7 @@ impl RequestTally {
     }
 }
 
-/// Gives texts their ids.
+/// Looks up the row ids of user agents, specs, and unmatched requests, and inserts missing rows.
 struct RowIds<'d> {
     agents: Statement<'d>,
     specs: Statement<'d>,

@@ -1,4 +1,5 @@
-//! What APISnoop published for v1.22. Its logs are not at hand, so each operation that it found gets one request.
+//! Compares the results with those that APISnoop published for v1.22. Its logs are unavailable, so the test generates
+//! one request for each operation that it found.
 
 use multibeam_conformance::Minor;
 use serde_json::json;

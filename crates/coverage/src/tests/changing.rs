@@ -1,4 +1,4 @@
-//! What is in a store changes: runs are removed, descriptions come later, and the format is converted.
+//! Tests for modifying a coverage store: removing runs, adding OpenAPI descriptions later, and migrating the format.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! Logs as people get them: from providers, behind prefixes, and in archives.
+//! Tests for audit logs in cloud providers' export formats, with line prefixes, and in archives.
 
 use std::fs;
 use std::io::{Cursor, Write as _};

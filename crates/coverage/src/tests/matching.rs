@@ -1,4 +1,4 @@
-//! Requests find their operations.
+//! Tests for matching requests to API operations.
 
 use multibeam_conformance::Minor;
 use proptest::prelude::*;

@@ -1,4 +1,4 @@
-//! A run knows which spec ran when.
+//! Tests for attributing requests to specs by a run's schedule.
 
 use std::fs;
 

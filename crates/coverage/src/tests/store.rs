@@ -1,4 +1,4 @@
-//! Logs go into a store, and answers come out.
+//! Tests for adding audit logs to a coverage store and querying it.
 
 use std::fs;
 use std::path::{Path, PathBuf};

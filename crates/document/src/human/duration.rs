@@ -11,10 +11,11 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct HumanDuration(pub Duration);
 
-/// The pattern for durations in the JSON schema, which also demands at least two characters.
+/// The pattern for durations in the JSON schema. It also matches an empty string, which the schema excludes with a
+/// minimum length.
 pub(crate) const PATTERN: &str = "^([0-9]{1,9}h)?([0-9]{1,9}m)?([0-9]{1,9}s)?([0-9]{1,9}ms)?$";
 
-/// Most digits before a unit. Even 9 digits of hours do not overflow.
+/// The limit on digits before a unit. Even 9 digits of hours do not overflow.
 const MAX_DIGITS: usize = 9;
 
 /// Largest unit first.

@@ -12,7 +12,7 @@ pub struct ByteSize(pub u64);
 /// The pattern for sizes in the JSON schema.
 pub(crate) const PATTERN: &str = "^[0-9]{1,9}(B|KiB|MiB|GiB)$";
 
-/// Most digits before the unit. Even 9 digits of GiB fit into 64 bits.
+/// The limit on digits before the unit. Even 9 digits of GiB fit into 64 bits.
 const MAX_DIGITS: usize = 9;
 
 /// Largest unit first.

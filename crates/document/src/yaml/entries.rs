@@ -1,4 +1,4 @@
-//! Entries of mappings: duplicate keys, and merging with `<<`.
+//! Builds the entries of YAML mappings: detects duplicate keys, and applies `<<` merges.
 
 use super::node::{Entry, Kind, Node, Spanned};
 use crate::diagnostic::{Code, Sink};

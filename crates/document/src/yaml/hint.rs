@@ -1,6 +1,7 @@
 //! Hints for the error messages of the YAML scanner.
 
-/// What an editor, or copying from a web page, has put into a line: its offset in bytes, its name, and a hint.
+/// Finds a stray tab, code fence, or no-break space, as left by an editor or by pasting. Returns its byte offset, a
+/// description, and a hint.
 pub(super) fn find_stray_character(line: &str) -> Option<(usize, &'static str, &'static str)> {
     let indent = &line[..line.len() - line.trim_start_matches([' ', '\t', '\u{a0}']).len()];
     if let Some(offset) = indent.find('\t') {
@@ -21,7 +22,7 @@ pub(super) fn find_stray_character(line: &str) -> Option<(usize, &'static str, &
     Some((offset, "a no-break space", "replace it with an ordinary space"))
 }
 
-/// The usual cause of an error message.
+/// A suggested fix for the scanner's error message, if it has a common cause.
 pub(super) fn syntax_hint(scanner_message: &str) -> Option<&'static str> {
     let has = |part: &str| scanner_message.contains(part);
     if has("unknown anchor") {

@@ -1,4 +1,4 @@
-//! Reads text into the tree, within the limits of [`crate::bounds`].
+//! Parses YAML text into a tree of nodes, within the limits of [`crate::bounds`].
 
 use std::collections::BTreeMap;
 
@@ -107,7 +107,7 @@ impl Loader<'_, '_, '_> {
     }
 
     fn report_syntax_error(&mut self, span: Span, info: &str) {
-        // The scanner often notices these only a line later.
+        // The scanner often notices a stray character only on the next line.
         let error_line = span.start.line;
         let stray =
             (error_line.saturating_sub(1)..=error_line).filter(|n| *n > 0).find_map(|number| {
@@ -167,7 +167,8 @@ impl Loader<'_, '_, '_> {
         })
     }
 
-    /// How many columns after the start of the span the text begins, if the file has exactly this text.
+    /// The column offset of a scalar's text within its span. `None` unless the file has the text literally: on one
+    /// line, without escapes.
     fn verbatim_offset(&self, text: &str, style: ScalarStyle, span: Span) -> Option<usize> {
         let offset = match style {
             ScalarStyle::Plain => 0,
@@ -180,7 +181,7 @@ impl Loader<'_, '_, '_> {
         (is_single_line && width == text.chars().count() + 2 * offset).then_some(offset)
     }
 
-    /// Whether the tag makes a plain scalar a string.
+    /// Rejects unsupported tags. Returns whether the tag makes a plain scalar a string.
     fn check_tag(&mut self, tag: Option<&Tag>, span: Span) -> Result<bool, Stop> {
         let Some(tag) = tag else { return Ok(false) };
         if tag.is_yaml_core_schema() && tag.suffix == "str" {
@@ -238,7 +239,7 @@ impl Loader<'_, '_, '_> {
 
     fn end_collection(&mut self, end: Span) -> Result<(), Stop> {
         let frame = self.stack.pop().expect("the parser balances starts and ends");
-        // A block collection ends where the next thing begins; its first line is what to show.
+        // A block collection ends where the next token starts, so diagnostics show only its first line.
         let span = Span { start: frame.start.start, end: end.end };
         let kind = if frame.is_map { Kind::Map(frame.entries) } else { Kind::List(frame.items) };
         self.add_node(Node { kind, span }, frame.anchor)
@@ -314,7 +315,7 @@ fn measure(node: &Node) -> (usize, usize) {
     })
 }
 
-/// For how many nodes a string counts.
+/// The number of nodes that a string counts as.
 fn weight(text: &str) -> usize {
     1 + text.len() / STRING_BYTES_PER_NODE
 }

@@ -1,4 +1,4 @@
-//! The tree. Scalars keep their text as it was written, so that `1.30` stays `1.30`.
+//! The nodes of a YAML tree. Scalars keep their original text, so that `1.30` stays `1.30`.
 
 use crate::position::{Pos, Span};
 
@@ -14,13 +14,13 @@ pub struct Spanned<T> {
 /// A node of the tree.
 #[derive(Debug, Clone)]
 pub struct Node {
-    /// What it is.
+    /// The content.
     pub kind: Kind,
     /// Where it was written.
     pub span: Span,
 }
 
-/// What a node is.
+/// The type and content of a node.
 #[derive(Debug, Clone)]
 pub enum Kind {
     /// A string, number, boolean, or null. The methods of [`Node`] tell them apart.
@@ -137,8 +137,8 @@ impl Node {
         }
     }
 
-    /// The position of `length` characters of a scalar's text, starting at character `from`. It is that of
-    /// the whole scalar if the text was written with escapes or on several lines.
+    /// The span of `length` characters of a scalar's text, starting at character `from`. Falls back to the whole
+    /// scalar's span if the text was written with escapes or on several lines.
     pub fn within(&self, from: usize, length: usize) -> Span {
         match &self.kind {
             Kind::Scalar { verbatim: Some(offset), .. } => {

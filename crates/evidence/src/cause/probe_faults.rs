@@ -1,4 +1,5 @@
-//! Which fault of a probe a failure comes from.
+//! Attributes a spec's failure to a fault found by a probe: a set of test pods that check the cluster's networking,
+//! DNS, admission, and controllers.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -12,13 +13,13 @@ use super::{MatchStrength, ProvenCause, ReportedFailure, format_time_of_day};
 use crate::record::{Evidence, ObstacleKind, Spec};
 use crate::{SECOND, compile_regex};
 
-/// A probe that ends later than this after a failure says nothing about it.
+/// A probe that ends more than this many nanoseconds after a failure cannot explain the failure.
 pub(super) const MAX_PROBE_DELAY: i64 = 240 * SECOND;
 
 /// How many bytes of a log before a failure show what the spec was trying.
 const LOG_TAIL_BYTES: usize = 3 << 10;
 
-/// What specs say when they run into a fault, and the faults that they say it of. The most specific comes first.
+/// Patterns of failure messages, each with the faults that can cause it. The most specific comes first.
 static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
     use Kind::*;
     let kubelet = r"error dialing backend|:10250|unable to upgrade connection|Failed to open websocket|(?i:(?:failed|unable) to get logs)|error sending request|streaming protocol|resource=nodes, subresource";
@@ -33,12 +34,12 @@ static SYMPTOMS: LazyLock<[(Regex, &[Kind]); 4]> = LazyLock::new(|| {
     ]
 });
 
-/// Finds in a message, or in a name, that a spec judges a pod by its log.
+/// Matches the message or name of a spec that checks a pod's log.
 static READS_LOGS: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(r"in container output| logs|log output|Kubelet when scheduling")
 });
 
-/// Who has refused an object.
+/// Matches the webhook, policy, or quota that rejected an object.
 static REFUSER: LazyLock<Regex> = LazyLock::new(|| {
     compile_regex(r#"webhook "[^"]+"|PodSecurity|quota: [\w.-]+|AdmissionPolicy '[^']+'"#)
 });
@@ -48,7 +49,7 @@ pub(super) fn is_about_network(message: &str) -> bool {
     SYMPTOMS.iter().any(|(pattern, _)| pattern.is_match(message))
 }
 
-/// What a spec has printed just before it failed.
+/// The output of a spec just before it failed.
 pub(super) fn end_of_log(failure: ReportedFailure<'_>) -> &str {
     &failure.log[failure.log.ceil_char_boundary(failure.log.len().saturating_sub(LOG_TAIL_BYTES))..]
 }
@@ -57,14 +58,14 @@ pub(super) fn timestamp_from_millis(millis: u64) -> Timestamp {
     Timestamp(i64::try_from(millis).unwrap_or(0).saturating_mul(1_000_000))
 }
 
-/// The fault of a probe that a failure fits best.
+/// The probe fault that best matches a failure.
 pub(super) fn find_cause(
     failure: ReportedFailure<'_>,
     timed_out: bool,
     spec: &Spec,
     cluster: &Evidence,
 ) -> Option<ProvenCause> {
-    // The log only counts if the message says no more than that something did not happen.
+    // Search the log only if the message is a generic timeout or connection error.
     let log_tail = end_of_log(failure);
     let is_generic_failure = timed_out || is_about_network(failure.message);
     let shows = |pattern: &Regex| {
@@ -124,7 +125,7 @@ fn faults_at_failure(
     let probe_time = |probe: &ProbeDiagnosis| timestamp_from_millis(probe.at);
     let before = probes.iter().rfind(|probe| probe_time(probe) <= failed_at);
     let after = probes.iter().find(|probe| probe_time(probe) > failed_at);
-    // What was found before the spec began, and never again, may have been mended by then.
+    // A fault that was found before the spec started, and not by the next probe, may have been fixed in time.
     let has_lasted = move |probe: &ProbeDiagnosis, fault: &Fault| {
         probe_time(probe) >= spec_start
             || after.is_none_or(|next| next.faults.iter().any(|later| later.kind == fault.kind))
@@ -140,7 +141,7 @@ fn faults_at_failure(
         .map(move |(probe, fault)| (probe_time(probe), fault))
 }
 
-/// Whether a spec has what it takes to run into this kind of fault.
+/// Whether a spec's pods and Services could be affected by this kind of fault.
 fn can_affect(kind: Kind, spec: &Spec) -> bool {
     let nodes: BTreeSet<&str> = spec.pods.iter().map(|pod| pod.node.as_str()).collect();
     let mut with_endpoints = spec.services.iter().filter(|service| service.endpoints > 0);
@@ -155,7 +156,7 @@ fn can_affect(kind: Kind, spec: &Spec) -> bool {
     }
 }
 
-/// A spec whose pods never ran has not come as far as the network.
+/// A spec whose pods never ran cannot have hit a network fault.
 fn pods_have_started(spec: &Spec) -> bool {
     spec.namespaces.is_empty() || spec.pods.iter().any(|pod| !pod.state.starts_with("Pending"))
 }
@@ -174,7 +175,7 @@ fn shows_non_network_effect(fault: &Fault, message: &str, timed_out: bool, spec:
             let mut messages = blocking.map(|obstacle| obstacle.detail.as_str()).chain([message]);
             messages.any(|text| text.contains(refuser.as_str()))
         }),
-        // Some specs say no more than this of a `kubectl exec` that has failed.
+        // For a failed `kubectl exec`, some specs report only the exit status.
         Kind::KubeletAccess | Kind::Exec if message.starts_with("exit status") => {
             pods_have_started(spec)
         }
@@ -189,12 +190,12 @@ fn shows_non_network_effect(fault: &Fault, message: &str, timed_out: bool, spec:
         Kind::Kubelet => {
             spec.pods.iter().any(|pod| pod.state.starts_with("Pending") && is_on_node(&pod.node))
         }
-        // Every spec waits for this ConfigMap before it makes a pod.
+        // Every spec waits for this ConfigMap before it creates a pod.
         Kind::Controllers if fault.what.contains("kube-root-ca.crt") && spec.pods.is_empty() => {
             true
         }
         Kind::Controllers => {
-            // The probe names the kinds of objects on which nothing acts.
+            // The fault's text names the object kinds that no controller reconciles.
             let mut kinds =
                 fault.what.split([' ', ',']).filter(|word| word.starts_with(char::is_uppercase));
             kinds.any(|kind| match kind.trim_end_matches('s') {

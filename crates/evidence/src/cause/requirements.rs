@@ -1,4 +1,4 @@
-//! Which unmet need a failure comes from.
+//! Attributes a spec's failure to a requirement that the cluster does not meet.
 
 use std::cmp::Reverse;
 
@@ -11,13 +11,14 @@ use super::{
     format_time_of_day,
 };
 
-/// A longer message prints whole objects, so a name in it says nothing.
+/// Object names are not searched for in longer failure messages, which dump whole objects and would match by accident.
 const MAX_NAME_MATCH_MESSAGE_LEN: usize = 1_500;
 
-/// A shorter name may be in a message by chance.
+/// Shorter object names are not searched for, because they may match by chance.
 const MIN_NAME_LEN: usize = 5;
 
-/// The unmet need that a failure fits best, and at least so well.
+/// The unmet requirement that best matches a failure, with at least `min_strength`. `NEEDS` is the table of all
+/// requirements, and `checkups` are the results of checking them on the cluster.
 pub(super) fn find_cause(
     failure: ReportedFailure<'_>,
     observed: FailureObservations<'_>,
@@ -59,8 +60,8 @@ fn match_strength(
         return None;
     }
     let timed_out = TIMEOUT_MESSAGE.is_match(message);
-    // What the spec's objects and its log say counts only if the message says no more than that a pod has failed, or
-    // that something did not happen.
+    // The spec's objects and log count only if the message says no more than that a pod failed, or that a wait timed
+    // out.
     let mut texts = vec![message];
     if timed_out || message.contains("failed with status") {
         texts.push(end_of_log(failure));
@@ -87,7 +88,8 @@ fn match_strength(
         .then_some(MatchStrength::Dependency)
 }
 
-/// The needs that were unmet when a spec failed, each with the time of its checkup. `checkups` has the oldest first.
+/// The requirements that were unmet when a spec failed, each with the time of its check. `checkups` is sorted oldest
+/// first.
 fn unmet_at_failure(
     checkups: &[Checkup],
     spec_start: Timestamp,
@@ -95,7 +97,7 @@ fn unmet_at_failure(
 ) -> Vec<(Timestamp, &UnmetNeed)> {
     let mut relevant = Vec::new();
     for unmet in checkups.iter().flat_map(|checkup| &checkup.unmet) {
-        // The checkups that have an outcome for this need: when they ended, and whether they found it unmet.
+        // The checks that decided this requirement: when they ended, and whether they found it unmet.
         let outcomes = checkups.iter().filter_map(|checkup| {
             let is_unmet = checkup.unmet.iter().any(|other| other.kind == unmet.kind);
             (is_unmet || checkup.met.contains(&unmet.kind))
@@ -103,7 +105,7 @@ fn unmet_at_failure(
         });
         let (before, after): (Vec<_>, Vec<_>) = outcomes.partition(|(at, _)| *at <= failed_at);
         let at = match (before.last(), after.first()) {
-            // The fault may have been mended before the spec began.
+            // The fault may have been fixed before the spec started.
             (Some((at, true)), Some((_, false))) if *at < spec_start => continue,
             (Some((at, true)), _) => *at,
             (_, Some((at, true))) if at.0.saturating_sub(failed_at.0) <= MAX_PROBE_DELAY => *at,

@@ -1,4 +1,5 @@
-//! Which suspicion of a probe a failure fits. It has to fit as well as it would a proven fault.
+//! Attributes a spec's failure to a fault that a probe (a cluster health check) suspects, but has not confirmed. The
+//! matching rules are the same as for a confirmed fault.
 
 use multibeam_probe::ProbeDiagnosis;
 use multibeam_probe::needs::Checkup;
@@ -9,7 +10,8 @@ use super::{
 };
 use crate::record::Evidence;
 
-/// The likely cause of a failure.
+/// The likely cause of a failure. Wraps the `suspicions` (unconfirmed problems) as results of network checks (`probes`)
+/// and requirement checks (`checkups`), and matches the failure against those results.
 pub(super) fn find_likely_cause(
     failure: ReportedFailure<'_>,
     observed: FailureObservations<'_>,

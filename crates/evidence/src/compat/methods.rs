@@ -6,12 +6,12 @@ use crate::store::Resource;
 use crate::store::Store;
 
 impl Store {
-    /// Notes that all objects of a kind are about to be put again.
+    /// Starts a relist: all objects of this kind are about to be put again.
     pub fn listing(&mut self, resource: Resource) {
         self.start_relist(resource)
     }
 
-    /// Ends what [`Self::start_relist`] has begun: the objects that were not put again are gone.
+    /// Ends the relist that [`Self::start_relist`] started. Objects that were not put again count as deleted.
     pub fn listed(&mut self, resource: Resource, now: Timestamp) {
         self.finish_relist(resource, now)
     }

@@ -1,4 +1,4 @@
-//! What counts as the cause of a failure, and what only happened at the same time.
+//! Tests that tell the cause of a failure from a coincidence.
 
 use multibeam_probe::needs::{OWN_PODS_NEED_ID, UnmetNeed};
 use serde_json::{Value, from_value, json};

@@ -1,4 +1,4 @@
-//! Unmet needs: what objects show, and which failures fit.
+//! Tests how unmet cluster requirements are detected in objects, and matched to failures.
 
 use serde_json::{Value, json};
 

@@ -1,9 +1,10 @@
-//! Decides which group of specs a process runs next: long ones first, and the others in Ginkgo's order.
+//! Decides which group (one spec, or an Ordered container) a Ginkgo process runs next: long groups first, and the
+//! others in Ginkgo's order.
 //!
-//! A process asks for the index of a group, and ends when it gets one that its suite does not have. Nobody tells how many
-//! groups there are, and the durations may be those of an older suite. So an index beyond all that were reported is a
-//! guess, which can cost a process. One process always goes without a guess. That process takes every index that is left,
-//! so each group runs exactly once, whatever the durations say.
+//! A process asks for a group index, and stops when it gets one that is out of range. Ginkgo does not report the number
+//! of groups, and the durations may come from an older version of the suite. So an index above all reported ones is a
+//! guess, and a wrong guess stops a process early. Guesses are therefore never given to all processes at once. A
+//! surviving process takes every remaining index, so each group runs exactly once, even if the durations are wrong.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +13,7 @@ use std::time::Duration;
 /// A group that takes less time than this keeps its place in Ginkgo's order.
 pub(super) const MIN_LONG_GROUP_TIME: Duration = Duration::from_millis(25);
 
-/// A group is long if it takes at least 1/`LONG_GROUP_DIVISOR` of the work of a process.
+/// A group is long if it takes at least `total time / processes / LONG_GROUP_DIVISOR`.
 const LONG_GROUP_DIVISOR: u32 = 50;
 
 #[derive(Debug, Default)]
@@ -20,15 +21,16 @@ pub(super) struct GroupCounter {
     processes: usize,
     /// The long groups that are still to run, the longest first.
     long_groups: Vec<u32>,
-    /// The last of the short groups. It is the first guess, because its report soon proves that those before it exist.
+    /// The last of the short groups. It is guessed first, because its report quickly proves that all lower indexes
+    /// exist.
     last_short_group: Option<u32>,
-    /// Every index below this one is handed out.
+    /// Every index below this one has been assigned.
     next_in_order: u32,
     /// The indexes that were handed out ahead of their turn.
     assigned_early: BTreeSet<u32>,
     /// The suite has at least this many groups.
     min_group_count: u32,
-    /// The last index of each process.
+    /// The index most recently assigned to each process.
     index_by_process: BTreeMap<usize, u32>,
 }
 
@@ -65,13 +67,14 @@ impl GroupCounter {
         Some(index)
     }
 
-    /// Falls back to Ginkgo's order, as a process will not ask again. If long groups are left, a guess was wrong or the run
-    /// fails.
+    /// Falls back to Ginkgo's order once a process has stopped asking for groups. If long groups are still left then, a
+    /// guess was wrong or the run is failing.
     pub(super) fn stop_guessing(&mut self) {
         self.long_groups.clear();
         self.last_short_group = None;
     }
 
+    /// The next index to assign ahead of Ginkgo's order, if any is safe to assign.
     fn next_early(&self) -> Option<u32> {
         let guesses =
             self.index_by_process.values().filter(|index| **index >= self.min_group_count).count();
@@ -98,7 +101,7 @@ mod tests {
 
     use super::*;
 
-    /// Plays a run in virtual time. Returns the groups that ran, and when the last one ended.
+    /// Simulates a run in virtual time. Returns the groups that ran, and when the last one ended.
     fn simulate(
         expected: &[u64],
         real: &[u64],

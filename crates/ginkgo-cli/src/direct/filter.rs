@@ -1,4 +1,5 @@
-//! Keeps the secrets in a suite's arguments out of its console and its reports, and keeps CI runners from obeying its output.
+//! Redacts secrets, which are found in a suite's arguments, from the suite's console output and reports. Also escapes
+//! text in the output that a CI runner would execute as a command, such as `::add-path::`.
 
 use std::borrow::Cow;
 use std::fs::File;
@@ -17,7 +18,8 @@ use multibeam_text::without_colours;
 use crate::context::has_no_color_variable;
 use crate::suite::{GINKGO_ONLY_REPORT_FLAGS, SuiteInvocation};
 
-/// The results of Go's `testing`. Scripts look for them, and the most that a runner does with them is to fold its log.
+/// Result lines of Go's `testing`. They stay unchanged: scripts look for them, and at worst a CI runner folds its log
+/// there.
 const GO_RESULT_PREFIXES: [&str; 3] = ["--- PASS: ", "--- FAIL: ", "--- SKIP: "];
 
 /// The commands that Ginkgo prints with `--github-output`.
@@ -28,7 +30,7 @@ pub(super) struct OutputFilter {
     pub(super) redactor: Redactor,
     has_github_output: bool,
     removes_colours: bool,
-    /// What the suite has asked CI to hide. The runner does that for the console. Clones share this.
+    /// The values that the suite has asked CI to mask. The CI runner masks them on the console. Shared between clones.
     masks: Arc<Mutex<Masks>>,
 }
 
@@ -47,7 +49,7 @@ impl OutputFilter {
         self.masks.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The HTML of a page without the values that the suite has asked to hide. In tags, ordinary words stay.
+    /// Redacts the masked values from an HTML report. Inside tags, values that are ordinary words are kept.
     pub(super) fn redact_html(&self, html: String) -> String {
         let redactor = Redactor::default().with_declared(self.masks().values());
         let cleaner = Cleaner::new(&redactor);
@@ -58,7 +60,7 @@ impl OutputFilter {
         if cleaner.is_idle() { html } else { html.split_inclusive('>').map(clean).collect() }
     }
 
-    /// Output of the suite, ready to be printed. The bytes stay as they are unless something has to go.
+    /// Makes suite output safe to print. The bytes are unchanged unless something must be redacted or escaped.
     pub(super) fn sanitize<'a>(&self, bytes: &'a [u8]) -> Cow<'a, [u8]> {
         let text = String::from_utf8_lossy(bytes);
         self.masks().read_text(bytes);
@@ -80,7 +82,7 @@ impl OutputFilter {
         rest.map_or(0, |rest| line.len() - rest.len())
     }
 
-    /// Takes the secrets out of the report files that the arguments of the suite have asked for.
+    /// Redacts secrets from the report files that the suite's arguments name.
     pub(super) fn redact_reports(&self, suite: &SuiteInvocation<'_>) -> Result<(), Error> {
         for name in take(&mut suite.args.clone(), &GINKGO_ONLY_REPORT_FLAGS) {
             self.redact_file(&suite.package.directory.join(name), "txt")?;
@@ -89,7 +91,7 @@ impl OutputFilter {
         reports.iter().try_for_each(|(format, path)| self.redact_file(path, format.extension()))
     }
 
-    /// Takes the secrets out of one file. `extension` names its format.
+    /// Redacts secrets from one file. `extension` names its format.
     fn redact_file(&self, path: &Path, extension: &str) -> Result<(), Error> {
         let cleaner = Cleaner::new(&self.redactor);
         if cleaner.is_idle() || !path.is_file() {

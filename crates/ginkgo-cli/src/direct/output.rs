@@ -1,4 +1,4 @@
-//! Passes the output of a single process on to the console, and watches it for Ginkgo's banner and verdict.
+//! Forwards a single suite process's output to the console, and watches it for Ginkgo's banner and verdict.
 
 use std::borrow::Cow;
 use std::io::Read as _;
@@ -12,34 +12,34 @@ use super::filter::OutputFilter;
 use crate::context::GinkgoCliContext;
 use crate::suite::NO_TESTS_WARNING;
 
-/// How long the start of a line waits for its end, so that the filter sees the whole line.
+/// How long a partial line is held back, so that the filter sees whole lines.
 const LINE_TIMEOUT: Duration = Duration::from_millis(50);
 
-/// How long output is read after the end of its process. A program that the suite has started may still pass some on.
+/// How long output is still read after the process has exited. A child of the suite may still be relaying some.
 pub(super) const LATE_OUTPUT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The pause after a small read. Without it, each dot of the console would wake this program.
+/// The pause after a small read, to avoid a wake-up for each progress dot.
 const READ_PAUSE: Duration = Duration::from_millis(2);
 
-/// How much of the last output is kept for the page.
+/// How much of the latest output is kept for the HTML report.
 const TAIL_BYTES: usize = 256 << 10;
 
-/// The most that a pipe can hold.
+/// The maximum capacity of a pipe.
 const MAX_PIPE_BYTES: u64 = 1 << 20;
 
 /// The longest part of a line that is held back because it may end in half a secret.
 const MAX_LINE_BYTES: usize = 64 << 20;
 
-/// Ends a colour.
+/// The ANSI sequence that resets colours.
 const COLOUR_RESET: &str = "\x1b[0m";
 
-/// The output of the process on its way to the console.
+/// Buffers, filters, and prints the process's output.
 #[derive(Default)]
 pub(super) struct OutputForwarder {
     filter: OutputFilter,
-    /// What is read and not printed yet.
+    /// Bytes that have been read but not printed yet.
     pending: Vec<u8>,
-    /// The end of what was printed.
+    /// The most recently printed output.
     tail: Vec<u8>,
     /// Whether the console has shown Ginkgo's banner.
     has_started: bool,
@@ -56,17 +56,18 @@ impl OutputForwarder {
         String::from_utf8_lossy(&self.tail)
     }
 
-    /// Whether a suite has begun, and has not said that it succeeded.
+    /// Whether the suite has started, but has not printed Ginkgo's success message.
     pub(super) fn started_without_success_message(&self) -> bool {
         self.has_started && !self.has_succeeded
     }
 
-    /// Whether Go had no test to run. After a suite has succeeded, such words were only the output of a spec.
+    /// Whether Go had no test to run. If the suite succeeded, the "no tests" warning must have been printed by a spec,
+    /// and is ignored.
     pub(super) fn has_no_tests(&self) -> bool {
         self.has_warned_of_no_tests && !self.has_succeeded
     }
 
-    /// Prints output until the pipe is closed. Nothing is lost if the future is dropped.
+    /// Prints output until the pipe is closed. Cancel-safe.
     pub(super) async fn forward_until_closed(
         &mut self,
         pipe: &mut pipe::Receiver,
@@ -99,15 +100,16 @@ impl OutputForwarder {
         }
     }
 
-    /// Prints the rest when the process has ended. It does not wait: a program that is left may keep the pipe open.
+    /// Prints the remaining output after the process has exited. Does not block, because a leftover child may keep the
+    /// pipe open.
     pub(super) fn finish(&mut self, pipe: pipe::Receiver, context: &mut GinkgoCliContext<'_>) {
         let pipe = pipe.into_nonblocking_fd().map(std::fs::File::from);
-        // What was read before an error is kept.
+        // Bytes read before an error are kept.
         let _ = pipe.and_then(|pipe| pipe.take(MAX_PIPE_BYTES).read_to_end(&mut self.pending));
         self.print(self.pending.len(), context);
     }
 
-    /// Whether the start of a line can be printed without cutting through a secret, or a request to hide one.
+    /// Whether a partial line can be printed without splitting a secret, or a CI command that masks one.
     fn can_flush_partial_line(&self) -> bool {
         let may_have_mask = || {
             [b"::a", b"::A", b"##[", b"##v"]
@@ -120,12 +122,12 @@ impl OutputForwarder {
             || self.pending.len() > MAX_LINE_BYTES
     }
 
-    /// Prints the first `length` of the waiting bytes, and notes what they say about the suite.
+    /// Prints the first `length` pending bytes, and scans them for the banner, the verdict, and Go's warning.
     fn print(&mut self, length: usize, context: &mut GinkgoCliContext<'_>) {
         let text = self.filter.sanitize(&self.pending[..length]);
         context.print(&text);
         self.tail.extend_from_slice(&text);
-        // The words may have begun in the text before.
+        // A marker may have started in the previous chunk.
         let recent =
             String::from_utf8_lossy(&self.tail[self.tail.len().saturating_sub(text.len() + 64)..]);
         self.has_started = self.has_started || has_banner(&recent);

@@ -1,4 +1,5 @@
-//! Runs a suite in several processes, and connects each of them to the [`Session`].
+//! Runs a Ginkgo suite in several processes, as `ginkgo -p` does. This module handles the processes and their RPC
+//! connections. The [`Session`] decides the answers to their requests, and merges their reports.
 
 use std::collections::BTreeMap;
 use std::io::{self, Write as _};
@@ -38,22 +39,22 @@ use crate::children::ChildProcesses;
 use crate::context::{GinkgoCliContext, palette_from_args};
 use crate::suite::{NO_TESTS_WARNING, SuiteExit, SuiteInvocation, take_console_settings};
 
-/// How often the console is brought up to date.
+/// How often the console is updated.
 const REFRESH_INTERVAL: Duration = Duration::from_millis(25);
 
-/// The report of a spec is cut beyond this size, and that of a whole process beyond a quarter of it.
+/// A spec's report is truncated beyond this size, and a process's final report beyond a quarter of it.
 const MAX_REPORT_BYTES: usize = 2 << 30;
 
-/// How much is kept of what a process prints outside of its reports, from the end.
+/// How much of a process's latest output outside of its reports is kept.
 const MAX_OUTPUT_BYTES: usize = 1 << 20;
 
 /// The file with the durations of the last run.
 const TIMINGS_FILE: &str = "timings.json";
 
-/// What the console and the connections of all processes share.
+/// State shared by the console and the connections of all processes.
 struct ServerState {
     session: Mutex<Session>,
-    /// Tells waiting requests that a process has got further.
+    /// Wakes held requests when a process has made progress.
     progress: watch::Sender<()>,
     filter: OutputFilter,
 }
@@ -203,11 +204,11 @@ fn prepare_command(
     Ok((command, pipe::Receiver::from_owned_fd(reader.into())?))
 }
 
-/// A connection, and the call with which its process begins the suite.
+/// A connection, and its unanswered `SuiteWillBegin` call with that call's body.
 struct NewClient(Connection, Call, Bytes);
 
-/// Hands each connection to the process with its number. All have one port, because suites take it as the name of their
-/// run. This ends only with an error.
+/// Routes each connection to the handler for its process number. All processes share one port, because suites use it to
+/// identify their run. Returns only on error.
 async fn route_connections(
     listener: TcpListener,
     mut awaited_processes: BTreeMap<i64, oneshot::Sender<NewClient>>,
@@ -229,7 +230,7 @@ async fn route_connections(
     std::future::pending().await
 }
 
-/// Waits until a client tells its number. Before that, it only asks whether it has to abort.
+/// Waits until a client reports its process number. Before that, it only polls for an abort.
 async fn identify(client: TcpStream) -> Result<Option<(i64, NewClient)>, MessageError> {
     let mut connection = Connection::new(client, Codec::new(MAX_REPORT_BYTES, NewerFields::Always));
     while let Some((call, body)) = connection.next_call().await? {
@@ -245,7 +246,8 @@ async fn identify(client: TcpStream) -> Result<Option<(i64, NewClient)>, Message
     Ok(None)
 }
 
-/// The argument that leaves the plain Go tests of a package to process 1, where the project's `ginkgo` would do so.
+/// The `--test.run` argument that makes a process skip plain Go tests, leaving them to process 1, if the project's
+/// `ginkgo` would do so.
 fn only_specs_argument(suite: &SuiteInvocation<'_>) -> Option<String> {
     let filters =
         take(&mut suite.args.clone(), &["test.run", "test.skip", "test.bench", "test.fuzz"]);
@@ -262,8 +264,8 @@ fn only_specs_argument(suite: &SuiteInvocation<'_>) -> Option<String> {
     Some(format!("--test.run=^{test}$"))
 }
 
-/// Prints on standard error what processes have printed outside of their reports, if the console lacks something of it.
-/// `has_succeeded` is the verdict of the reports, or `None` if there are none.
+/// Prints the processes' uncaptured output on standard error, if it adds something to the console. `has_succeeded` is
+/// the verdict of the reports, or `None` if there are none.
 fn print_outputs(exits: &[ProcessExit], has_succeeded: Option<bool>, filter: &OutputFilter) {
     let mut shown = Vec::new();
     for exit @ ProcessExit { status, output, .. } in exits {
@@ -282,7 +284,7 @@ fn print_outputs(exits: &[ProcessExit], has_succeeded: Option<bool>, filter: &Ou
 }
 
 fn print_error(text: &[u8]) {
-    // Only the reader of the console matters.
+    // Only write errors on standard output matter.
     let _ = BlockingWriter(io::stderr()).write_all(text);
 }
 
@@ -296,7 +298,7 @@ struct ProcessHandler {
 }
 
 impl ProcessHandler {
-    /// Serves the process until it has ended and all its calls are read.
+    /// Serves the process until it has exited and all its calls are read.
     async fn serve_until_exit(
         mut self,
         new_client: oneshot::Receiver<NewClient>,
@@ -335,7 +337,7 @@ impl ProcessHandler {
         Ok(exit)
     }
 
-    /// Answers calls. One that comes too early is held, which is faster than letting the process ask every 50 ms.
+    /// Answers calls. A call that comes too early is held, which is faster than letting the process poll every 50 ms.
     async fn serve(
         &mut self,
         NewClient(mut connection, call, body): NewClient,
@@ -354,7 +356,8 @@ impl ProcessHandler {
                     (call, Bytes::new())
                 }
             };
-            // The value of a report entry can be a pointer, and change after its spec has ended.
+            // A report entry's value can be a pointer, and change after its spec has ended. Only the process's final
+            // report has the final value, so its specs must be kept.
             if call.path == "/did-run"
                 && memchr::memmem::find(&body, b"\"ReportEntries\":").is_some()
             {
@@ -385,7 +388,7 @@ impl ProcessHandler {
             return Ok(Answer::Ok);
         };
         if matches!(request, Request::ShouldAbort) {
-            // Ginkgo asks before each node.
+            // Ginkgo polls for an abort before each node.
             self.stderr_pipe.attach_to(self.pid);
         }
         let is_progress = !request.is_polled() && !matches!(request, Request::DidRun(_));
@@ -402,7 +405,7 @@ fn unknown_protocol_error(error: MessageError) -> Error {
     Error::input(format!("a suite process cannot continue: {reason}"))
 }
 
-/// What a process prints outside of its reports.
+/// A process's output outside of its reports.
 #[derive(Default)]
 struct UncapturedOutput {
     tail: Vec<u8>,
@@ -410,7 +413,7 @@ struct UncapturedOutput {
 }
 
 impl UncapturedOutput {
-    /// Reads until the pipe is closed. Nothing is lost if the future is dropped.
+    /// Reads until the pipe is closed. Cancel-safe.
     async fn read(&mut self, pipe: &mut pipe::Receiver) {
         while let Ok(length @ 1..) = pipe.read_buf(&mut self.tail).await {
             let recent =

@@ -1,4 +1,5 @@
-//! The server of a parallel run, without any I/O: it answers the processes, and collects their console and their reports.
+//! The server side of Ginkgo's parallel protocol, without I/O: answers the suite processes, and collects their console
+//! output and reports.
 
 use std::collections::BTreeMap;
 use std::process::ExitStatus;
@@ -22,10 +23,10 @@ use serde_json::value::RawValue;
 use super::counter::{GroupCounter, MIN_LONG_GROUP_TIME};
 use crate::suite::SuiteExit;
 
-/// Ginkgo's words for processes that do not agree.
+/// Ginkgo's message for processes whose specs differ.
 const DIFFERENT_TREES_MESSAGE: &str = "Parallel processes built different spec trees";
 
-/// Ginkgo's words for a lost process, before 2.37.
+/// Ginkgo's message for a lost process, before 2.37.
 const TIMED_OUT_MESSAGE: &str = "Ginkgo timed out waiting for all parallel procs to report back";
 
 /// A process has sent a report that cannot be read.
@@ -37,11 +38,11 @@ pub(super) enum SessionError {
     Render(#[from] RenderError),
 }
 
-/// How a process has ended.
+/// How a process exited.
 #[derive(Clone, Debug)]
 pub(super) struct ProcessExit {
     pub(super) status: ExitStatus,
-    /// The end of what it has printed outside of its reports.
+    /// The tail of the process's output outside of its reports.
     pub(super) output: String,
     /// Whether Go found no test function to run.
     pub(super) has_no_tests: bool,
@@ -57,9 +58,9 @@ impl ProcessExit {
 #[derive(Debug, Default)]
 struct Process {
     has_started: bool,
-    /// The spec reports so far. They are needed if the final report of the process has none, or never comes.
+    /// The spec reports so far. They are used if the process's final report omits its specs, or never arrives.
     specs: Vec<Bytes>,
-    /// The spec or suite node that it runs. Ginkgo announces that since 2.37.
+    /// The running spec or suite node. Ginkgo announces it since 2.37.
     running: Option<Bytes>,
     report: Option<Report>,
     exit: Option<ProcessExit>,
@@ -67,16 +68,16 @@ struct Process {
 
 impl Process {
     fn take_specs(&mut self) -> Vec<Box<RawValue>> {
-        // The console has parsed each of them.
+        // Parsing cannot fail, because the console has already parsed each report.
         self.specs.drain(..).filter_map(|json| serde_json::from_slice(&json).ok()).collect()
     }
 }
 
-/// What all processes have reported.
+/// The merged result of all processes.
 pub(super) struct SessionResult {
     pub(super) report: MemorySource,
     pub(super) dialect: Dialect,
-    /// Whether process 1 could not write true report files.
+    /// Whether the report files that process 1 writes are missing or wrong.
     pub(super) needs_report_files: bool,
     /// Ginkgo's lines about processes that have ended without a report.
     pub(super) lost_process_messages: String,
@@ -91,13 +92,14 @@ pub(super) struct Session {
     settings: Settings,
     palette: Palette,
     earlier_timings: GroupTimings,
-    /// The first report of the first process that began, and the console that it has opened.
+    /// The suite report of the first process to start, and the console created from it.
     started_suite: Option<(SuiteReport, Console)>,
     /// Text that is ready to be printed.
     pending_output: Vec<u8>,
     counter: GroupCounter,
-    /// The specs of each group, and those that ran after all groups.
+    /// The specs of each parallel group (one spec, or an Ordered container), by Ginkgo's group index.
     groups: BTreeMap<u32, Vec<ListedSpec>>,
+    /// The specs that ran after all parallel groups.
     serial: Option<Vec<ListedSpec>>,
     report_before_suite_answer: Option<Answer>,
     before_suite_answer: Option<Answer>,
@@ -118,7 +120,7 @@ impl Session {
         Self { processes, settings, palette, earlier_timings, ..Self::default() }
     }
 
-    /// Answers a request. After [`Answer::TooEarly`], ask again when another process has got further.
+    /// Answers a request. After [`Answer::TooEarly`], ask again when another process has made progress.
     pub(super) fn answer(
         &mut self,
         index: usize,
@@ -145,7 +147,7 @@ impl Session {
                 process.report = Some(report);
             }
             Request::EmitOutput(output) => {
-                // What the console has so far comes first.
+                // Pending console output comes first.
                 self.pending_output = self.take_console_output();
                 self.pending_output.extend_from_slice(&output);
             }
@@ -187,14 +189,14 @@ impl Session {
         self.processes[index].running = Some(spec);
     }
 
-    /// Notes the end of a process. All its requests must have been handled.
+    /// Records a process's exit. All its requests must have been handled.
     pub(super) fn on_exit(&mut self, index: usize, exit: ProcessExit) -> Result<(), SessionError> {
         self.counter.stop_guessing();
         self.processes[index].exit = Some(exit);
         self.report_lost_processes()
     }
 
-    /// Takes what the console has to show.
+    /// Drains the pending console output.
     pub(super) fn take_console_output(&mut self) -> Vec<u8> {
         if let Some((_, console)) = &mut self.started_suite {
             self.pending_output.extend(console.take(escape_ci_commands).into_bytes());
@@ -202,7 +204,7 @@ impl Session {
         std::mem::take(&mut self.pending_output)
     }
 
-    /// Ends the console when all processes are gone. `None` if none of them has begun a suite.
+    /// Merges the reports and adds the summary, once all processes have exited. `None` if none of them started a suite.
     pub(super) fn finish(&mut self) -> Result<Option<SessionResult>, SessionError> {
         let Some((suite, console)) = &mut self.started_suite else { return Ok(None) };
         let observed_specs = ProbeOutcome {
@@ -278,7 +280,7 @@ impl Session {
     }
 
     fn next_group(&mut self, index: usize) -> Answer {
-        // Since Ginkgo 2.37, processes name their specs, and none runs before all have been compared.
+        // Since Ginkgo 2.37, each process sends its list of specs, and no spec runs until all lists have been compared.
         let compares_spec_trees = self
             .started_suite
             .as_ref()
@@ -287,7 +289,7 @@ impl Session {
         if compares_spec_trees && self.processes.iter().any(is_starting) {
             Answer::TooEarly
         } else if self.has_different_trees {
-            // This keeps process 1 from its serial specs.
+            // Aborting keeps process 1 from running its serial specs.
             self.is_aborted = true;
             Answer::counter(NO_MORE_GROUPS)
         } else {
@@ -314,7 +316,7 @@ impl Session {
         Ok(())
     }
 
-    /// Makes the final report for each process that has ended without one. It has the specs so far, and one failure.
+    /// Synthesizes the final report of each process that exited without one: its specs so far, and one failure.
     fn report_lost_processes(&mut self) -> Result<(), SessionError> {
         let Some((suite, console)) = &mut self.started_suite else { return Ok(()) };
         for (number, process) in (1..).zip(&mut self.processes) {

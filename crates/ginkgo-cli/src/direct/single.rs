@@ -1,4 +1,5 @@
-//! Runs a test binary in one process. The process prints its console and writes its reports itself.
+//! Runs a Go test binary in a single process, for `multibeam ginkgo`. The process produces its own console output and
+//! Ginkgo report files.
 
 use std::io;
 use std::path::Path;
@@ -21,7 +22,7 @@ use crate::children::ChildProcesses;
 use crate::context::GinkgoCliContext;
 use crate::suite::{SuiteExit, SuiteInvocation};
 
-/// Runs a binary that gets no page: a dry run, or a package without specs.
+/// Runs a binary that gets no HTML report: a dry run, or a package without specs.
 pub(crate) async fn run_without_html_report(
     suite: &SuiteInvocation<'_>,
     context: &mut GinkgoCliContext<'_>,
@@ -30,7 +31,8 @@ pub(crate) async fn run_without_html_report(
     Ok(SuiteExit::from_process(status, output.has_no_tests()))
 }
 
-/// Runs a suite, and makes its page from its report. Without a report, the page shows the suite as a whole.
+/// Runs a suite, and generates the HTML report from its report file. Without that file, the HTML report has one entry
+/// for the whole suite.
 pub(crate) async fn run(
     suite: &SuiteInvocation<'_>,
     context: &mut GinkgoCliContext<'_>,
@@ -72,7 +74,7 @@ fn modification_time(path: &Path) -> Option<SystemTime> {
     path.metadata().and_then(|file| file.modified()).ok()
 }
 
-/// A report with one entry for all of a process, for a run whose own report is missing or does not show its failure.
+/// A report with one entry for the whole process, for a run whose own report is missing or does not show its failure.
 pub(super) fn single_entry_report(
     has_passed: bool,
     status: ExitStatus,

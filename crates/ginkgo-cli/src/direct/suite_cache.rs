@@ -1,5 +1,5 @@
-//! What the cache keeps of a suite that runs directly: its last pages, and timings that make the next run faster.
-//! A run does not fail because one of these files cannot be read or written.
+//! The per-suite cache of `multibeam ginkgo`: recent HTML reports, and spec timings that let the next run start long
+//! specs first. A run never fails because one of these files cannot be read or written.
 
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -29,7 +29,7 @@ pub(super) struct SuiteCache<'a> {
     suite: &'a SuiteInvocation<'a>,
     filter: &'a OutputFilter,
     directory: PathBuf,
-    /// The page of this run.
+    /// The path of this run's HTML report.
     html_report_path: PathBuf,
 }
 
@@ -45,7 +45,7 @@ impl<'a> SuiteCache<'a> {
         Self { suite, filter, directory, html_report_path: html_report }
     }
 
-    /// What an earlier run has saved under a name, or else the default.
+    /// Loads the value that an earlier run saved under `name`, or else the default.
     pub(super) fn load<T: DeserializeOwned + Default>(&self, name: &str) -> T {
         let bytes = read(&self.directory.join(name), MAX_TIMINGS_BYTES).unwrap_or_default();
         serde_json::from_slice(&bytes).unwrap_or_default()
@@ -57,12 +57,12 @@ impl<'a> SuiteCache<'a> {
         });
     }
 
-    /// Writes the page from a report file, and returns the verdict that the page shows.
+    /// Writes the HTML report from a Ginkgo report file, and returns its verdict.
     pub(super) fn write_html_from_file(&self, report: &Path) -> Result<Option<Verdict>, Error> {
         self.write_html(foreign::read(report, clock::now())?.run)
     }
 
-    /// Writes the page from a report in memory, and says where the page is.
+    /// Writes the HTML report from a report in memory, and prints its path.
     pub(super) fn write_and_announce_html(
         &self,
         report: &MemorySource,
@@ -85,7 +85,7 @@ impl<'a> SuiteCache<'a> {
             (summary.name, summary.clusters) = (run.summary.run.clone(), vec!["local".to_owned()]);
             target.reported.outcomes.name.clone_from(&summary.name);
         }
-        // Old runs were already removed if this page is written for the second time.
+        // Old runs were already removed if this report is being rewritten.
         if !self.html_report_path.exists() {
             remove_old_runs(&self.directory, |_| true);
         }

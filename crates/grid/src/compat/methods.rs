@@ -6,7 +6,7 @@ use crate::series::Series;
 use crate::series::header::ColumnHeader;
 
 impl<'a> Row<'a> {
-    /// The result in a run.
+    /// The test's outcome in the run with this index.
     #[must_use]
     pub fn sign(&self, run: usize) -> CellOutcome {
         self.outcome_at(run)
@@ -17,7 +17,7 @@ impl<'a> Row<'a> {
         self.outcomes()
     }
 
-    /// The failure message in a run, without what differs from run to run.
+    /// The normalized failure message in a run: without the parts that vary between runs.
     #[must_use]
     pub fn kind_of_message(&self, run: usize) -> Option<&'a str> {
         self.normalized_message(run)
@@ -33,13 +33,13 @@ impl ColumnHeader<'_> {
 }
 
 impl<'a> Series<'a> {
-    /// How many of the newest runs are good.
+    /// How many of the recent runs are [good](RunState::Good).
     #[must_use]
     pub fn good(&self) -> usize {
         self.good_run_count()
     }
 
-    /// How many of the newest runs have ended.
+    /// How many of the recent runs have finished.
     #[must_use]
     pub fn ended(&self) -> usize {
         self.ended_run_count()

@@ -1,41 +1,41 @@
-//! Judges a test by its results over many runs, such as whether it fails consistently or is flaky.
+//! Classifies a test by its results over many runs, for example as consistently failing or flaky.
 
 use multibeam_reader::trend::{Judgement, Mark, Rules, TestObservation, Trend, judge, marks};
 
 use super::{ColumnHeader, Row, RunState};
 use crate::results::CellOutcome;
 
-/// What the results of a test say. Runs are named by their place in the series.
+/// The classification of a test. Runs are identified by index, with 0 for the newest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     /// It fails consistently.
     Steady {
-        /// How often it has failed since then.
+        /// How often the test has failed, from the run in `since` onward.
         failures: usize,
         /// The first run in which it failed.
         since: usize,
         /// The last run in which it passed before that.
         before: Option<usize>,
-        /// Whether it began to fail after the first run that there is.
+        /// Whether the failures started after the oldest available run.
         is_new: bool,
     },
-    /// It fails, and has not before, but not often enough to be consistent.
+    /// It is newly failing, but not yet often enough to count as consistent.
     New {
-        /// How often in a row.
+        /// The number of consecutive failures.
         failures: usize,
     },
-    /// It fails now and then.
+    /// It fails intermittently.
     Flaky,
-    /// It passes after a steady failure.
+    /// It is fixed: it passes after a consistent failure.
     Mended {
         /// The first run in which it passed.
         since: usize,
     },
     /// It passes.
     Passing,
-    /// The newest runs do not have it.
+    /// It has no result in the recent runs.
     Gone,
-    /// It has no result.
+    /// It has no result in any run.
     Untold,
 }
 
@@ -43,7 +43,7 @@ pub(super) struct TestClassifier<'a> {
     pub(super) runs: &'a [ColumnHeader<'a>],
     /// How many of the newest runs are recent.
     pub(super) recent_run_count: usize,
-    /// Older results do not count.
+    /// The time at which the test was fixed, according to the user's notes file. Earlier results are ignored.
     pub(super) fixed_at: i64,
     pub(super) rules: &'a Rules,
 }
@@ -61,9 +61,9 @@ impl State {
 // === impl TestClassifier ===
 
 impl TestClassifier<'_> {
-    /// The state of a test, how often it is flaky, and among how many results.
+    /// Returns the test's state, its number of flakes, and the number of results that these are counted among.
     pub(super) fn classify(&self, row: &Row<'_>) -> (State, usize, usize) {
-        // A report that lists all its tests would have this one if it had passed.
+        // If the test's reports also list passing tests, then its absence from a run cannot mean that it passed.
         let is_listed = row.cells.iter().flatten().any(|cell| cell.is_listed);
         let observed = self.runs.iter().enumerate().rev().map(|(index, run)| {
             let observed = match row.outcome_at(index) {

@@ -1,26 +1,26 @@
-//! The head of a column in the history of tests: what became of that run as a whole.
+//! The column headers of the test history: the state and counts of each run as a whole.
 
 use multibeam_compare::gaps::heuristics;
 
 use super::{GridContext, Row};
 use crate::results::{CellOutcome, Column, ColumnResults, End};
 
-/// A run is broken if more than half of its tests failed: then its cluster has failed, and not the tests. Known
+/// A run is broken if more than one in this many tests failed, which points to the cluster rather than the tests. Known
 /// failures do not count.
 const BROKEN_RUN_DIVISOR: usize = 2;
 
-/// After how many nanoseconds a run that has not ended is given up.
+/// An unfinished run older than this is considered abandoned.
 const MAX_RUNNING_NANOS: i64 = 24 * 3_600_000_000_000;
 
 /// With fewer results than this, failures never make a run broken.
 const MIN_RESULTS_FOR_BROKEN: usize = 10;
 
-/// A run in a series.
+/// The summary of one run in a series (one target's table of tests × runs).
 #[derive(Clone, Debug)]
 pub struct ColumnHeader<'a> {
-    /// What the results say about it. If it has several targets of the series, this is the first one.
+    /// The run's metadata. If the run has several targets in the series, that of the first.
     pub column: &'a Column,
-    /// What became of it.
+    /// The run's overall state.
     pub state: RunState,
     /// How many tests passed.
     pub passed: usize,
@@ -28,7 +28,7 @@ pub struct ColumnHeader<'a> {
     pub failed: usize,
 }
 
-/// What became of a run.
+/// The overall state of a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RunState {
     /// It has not ended.
@@ -37,10 +37,10 @@ pub enum RunState {
     Good,
     /// Tests failed, or passed only after failed attempts.
     Failed,
-    /// Something is missing, or it failed outside of its tests. The results that it has count. If it ended as
-    /// failed, it is shown as that, with this reason.
+    /// Results are missing, or the run failed outside its tests. The existing results still count. A run that ended as
+    /// failed is shown as failed, with this reason.
     Incomplete(String),
-    /// Its failures say nothing about single tests, and do not count for them.
+    /// The run's failures say nothing about individual tests, and are not counted against them.
     Broken(String),
 }
 
@@ -54,7 +54,7 @@ impl ColumnHeader<'_> {
         !matches!(self.state, RunState::Broken(_))
     }
 
-    /// Whether the run is shown as failed, as on its own page, although it is inconclusive for a gate.
+    /// Whether the run ended with failed tests. Such a run is shown as failed even if it is also incomplete.
     pub(crate) fn ended_failed(&self) -> bool {
         self.column.end == End::Failed && self.failed > 0
     }
@@ -73,7 +73,7 @@ impl RunState {
     }
 }
 
-/// Judges runs, the newest of which comes first.
+/// Classifies each of `runs`, which are sorted newest first.
 pub(super) fn column_headers<'a>(
     runs: &[Vec<&'a ColumnResults>],
     rows: &[Row<'a>],
@@ -95,7 +95,8 @@ pub(super) fn column_headers<'a>(
     headers.collect()
 }
 
-/// Counts the results of a run. `tests` of its tests have one, and `usual_size` in the runs before it if that is far more.
+/// Classifies one run. `tests` is the number of tests with a result. `usual_size` is the typical number in earlier
+/// runs, and is set only if this run has far fewer.
 fn column_header<'a>(
     run: &[&'a ColumnResults],
     rows: &[Row<'a>],

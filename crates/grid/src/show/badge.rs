@@ -8,13 +8,13 @@ use crate::gate_report::GateReport;
 use crate::grid::Grid;
 use crate::series::Status;
 
-/// The width of a letter, in tenths of a pixel. The text is stretched to its place, whatever the font is.
+/// The width of a character, in tenths of a pixel. Text is stretched to fit, whatever the font.
 const CHAR_WIDTH: usize = 65;
 
-/// The space beside a text, in pixels.
+/// The padding on each side of a text, in pixels.
 const MARGIN: usize = 6;
 
-/// An SVG picture with the name of the target, or the number of targets, and the worst status.
+/// An SVG badge with the name of the target, or the number of targets, and the worst status.
 #[must_use]
 pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
     // Targets that are no longer run do not count.
@@ -29,7 +29,7 @@ pub fn write(grid: &Grid<'_>, digest: &Digest) -> String {
 }
 
 impl GateReport {
-    /// A badge with the verdict of the gate.
+    /// A badge with the verdict of the CI gate (`multibeam grid --gate`).
     #[must_use]
     pub fn render_badge(&self, grid: &Grid<'_>) -> String {
         let failing: usize = self.blockers.iter().map(|blocker| blocker.tests.len()).sum();
@@ -46,7 +46,7 @@ fn draw(grid: &Grid<'_>, status: Status, message: &str) -> String {
         [only_series] => only_series.name.clone(),
         all => count(all.len(), "target"),
     };
-    // Each has a contrast of at least 4.5 with the white text.
+    // Each color has a contrast ratio of at least 4.5 with the white text.
     let color = match status {
         Status::Passing => "#1a7f37",
         Status::Flaky => "#9a6700",

@@ -1,4 +1,4 @@
-//! Writes the news as annotations, which GitHub shows beside the run of a workflow.
+//! Renders the findings of the test history's CI gate as GitHub Actions annotations.
 
 use std::fmt::Write as _;
 
@@ -15,7 +15,7 @@ use crate::gate_report::GateReport;
 const MAX_ANNOTATIONS: usize = 10;
 
 impl GateReport {
-    /// An error for all that fails the gate, a warning for what may come to, and the verdict.
+    /// Errors for whatever fails the gate, warnings for whatever may fail it later, and the verdict.
     #[must_use]
     pub fn github_annotations(&self) -> String {
         let (digest, mut out) = (&self.digest, String::new());

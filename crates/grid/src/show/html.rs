@@ -1,4 +1,5 @@
-//! Writes the grid as HTML: the verdict with its reasons, tests × runs, and then the details.
+//! Renders the test history as HTML: the CI gate's verdict with its reasons, the grid of tests × runs, and then the
+//! details.
 
 mod address;
 mod rows;
@@ -31,23 +32,22 @@ const SCRIPT: &str = include_str!("html/order.js");
 /// How many runs are shown, the newest first.
 const MAX_RUNS: usize = 200;
 
-/// How many tests of a cause are shown without a click.
+/// How many tests of a [`Cause`] (a group that started failing together) are shown before the rest are collapsed.
 const MAX_VISIBLE_TESTS: usize = 5;
 
-/// How many reasons of the verdict are shown without a click.
+/// How many reasons for the verdict are shown before the rest are collapsed.
 const MAX_VISIBLE_REASONS: usize = 3;
 
-/// How many points a small chart has.
 const SPARKLINE_POINTS: usize = 60;
 
-/// How many points the chart of a test has that never failed. There are many such tests.
+/// Tests that never failed get shorter sparklines, because there are many of them.
 const SHORT_SPARKLINE_POINTS: usize = 15;
 
-/// Finds the page of a run, and in it the place of a test.
+/// Returns the URL of a run's HTML report or, given a test name, of that test in the report.
 pub type Link<'a> = &'a dyn Fn(&Column, Option<&str>) -> Option<String>;
 
 impl GateReport {
-    /// The whole page, which needs no other files.
+    /// Renders the grid as a self-contained HTML page.
     #[must_use]
     pub fn render_html(&self, grid: &Grid<'_>, link: Link<'_>) -> String {
         let digest = &self.digest;
@@ -69,7 +69,7 @@ impl GateReport {
             (blocker_list(&self.blockers))
             p { (scope) }
         };
-        // However many causes there are, what has stopped running is near the top.
+        // Stopped specs follow the first cause, so that they stay near the top however many causes there are.
         let (first, others) = digest.causes.split_at(digest.causes.len().min(1));
         let cards = html! {
             (causes(grid, first, 1, link))
@@ -136,7 +136,7 @@ fn causes(grid: &Grid<'_>, causes: &[Cause], first_number: usize, link: Link<'_>
     }
 }
 
-/// The address of the newest failure of a test: on the page of its run, or else in its row.
+/// The URL of a test's newest failure: in the run's HTML report, or else the test's row in the grid.
 fn failure_url(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Option<String> {
     let mut failing =
         grid.series.iter().enumerate().filter(|(_, series)| cause.targets.contains(&series.name));
@@ -148,7 +148,6 @@ fn failure_url(grid: &Grid<'_>, cause: &Cause, test: &str, link: Link<'_>) -> Op
     })
 }
 
-/// The place of a test among those of a series.
 fn row_index(series: &Series<'_>, test: &str) -> Option<usize> {
     series.tests.binary_search_by(|row| row.name.cmp(test)).ok()
 }
@@ -212,7 +211,7 @@ fn target_row(
     }
 }
 
-/// A chart of durations; the newest comes first.
+/// A sparkline of durations. `seconds` is sorted newest first.
 fn duration_sparkline(seconds: impl Iterator<Item = Option<f64>>) -> Markup {
     let mut values: Vec<Option<f64>> = seconds.take(SPARKLINE_POINTS).collect();
     values.reverse();

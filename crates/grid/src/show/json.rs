@@ -13,7 +13,7 @@ use crate::grid::Grid;
 use crate::results::CellOutcome;
 use crate::series::{ColumnHeader, Row, RunState, Series, State, Status};
 
-/// The version of the format. It goes up when an older reader would be misled.
+/// The version of the JSON format. It is incremented when an older reader would misread the output.
 const FORMAT: u32 = 1;
 
 #[derive(Serialize)]
@@ -70,13 +70,13 @@ pub fn grid(grid: &Grid<'_>) -> String {
 }
 
 impl GateReport {
-    /// The whole grid, and what did not run.
+    /// The whole grid as JSON, with the specs that did not run.
     #[must_use]
     pub fn grid_json(&self, grid: &Grid<'_>) -> String {
         self.json_with(&document(grid))
     }
 
-    /// The digest, and what did not run.
+    /// The digest (the summary of the newest runs) as JSON, with the specs that did not run.
     #[must_use]
     pub fn digest_json(&self) -> String {
         self.json_with(&self.digest)
@@ -109,7 +109,7 @@ fn document<'a>(grid: &'a Grid<'a>) -> GridJson<'a> {
     }
 }
 
-/// The news, one field per line.
+/// The digest, one field per line.
 ///
 /// # Panics
 /// Never: all keys of all maps are text.

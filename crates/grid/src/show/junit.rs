@@ -1,5 +1,5 @@
-//! Writes the newest run of each target as JUnit, which GitLab, Jenkins, and others show. Only tests that fail the
-//! gate fail there. An inconclusive run is an error.
+//! Renders the newest run of each target as JUnit XML, for GitLab, Jenkins, and others. Only tests that fail the CI
+//! gate (`multibeam grid --gate`) are reported as failures. An inconclusive run is an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,7 +16,7 @@ use crate::results::CellOutcome;
 use crate::series::Series;
 
 impl GateReport {
-    /// A suite for each target, with a case for each of its tests. It is green only if the gate is.
+    /// A suite for each target, with a case for each of its tests. The report passes only if the gate does.
     #[must_use]
     pub fn render_junit(&self, grid: &Grid<'_>) -> String {
         let (digest, old_failures) = (&self.digest, self.old_failures());
@@ -52,7 +52,8 @@ impl GateReport {
     }
 }
 
-/// Adds the hint of an objection to its cases. If there are none, it becomes a case itself.
+/// Appends the hint of a blocker (a reason why the gate does not pass) to the matching cases. If there are none, adds a
+/// case for the blocker itself.
 fn add_blocker(suites: &mut Vec<Suite>, blocker: &GateBlocker) {
     let GateBlocker { verdict, target, message, hint, tests } = blocker;
     let outcome = if *verdict == Verdict::Failed { Outcome::Failed } else { Outcome::Error };

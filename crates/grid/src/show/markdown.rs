@@ -1,4 +1,4 @@
-//! Writes the news as Markdown, for the summary of a CI job or a message.
+//! Renders the findings from the test history as Markdown, for a CI job summary or a chat message.
 
 use std::fmt::Write as _;
 
@@ -18,7 +18,7 @@ const MESSAGE_LINES: usize = 8;
 const MAX_TESTS: usize = 100;
 
 impl GateReport {
-    /// All news. Text from results is in code spans and blocks, where Markdown has no effect.
+    /// Renders the whole report. Text from results is in code spans and blocks, where Markdown has no effect.
     #[must_use]
     pub fn render_markdown(&self) -> String {
         let digest = &self.digest;
@@ -64,6 +64,7 @@ impl GateReport {
     }
 }
 
+/// Writes a group of tests that started failing together.
 fn write_cause(out: &mut String, cause: &Cause) {
     let subject = count(cause.tests.len(), "test");
     let frequency = if cause.steady { "consistently" } else { "for the first time" };

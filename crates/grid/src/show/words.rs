@@ -1,4 +1,5 @@
-//! Words and sentences that all output formats share.
+//! The wording of test states and of the CI gate's verdicts, shared by all output formats of the test history
+//! (`multibeam grid`).
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,7 +19,7 @@ pub fn date(nanos: i64) -> String {
     time.strftime("%Y-%m-%d %H:%M").to_string()
 }
 
-/// The answer of a gate, without a period.
+/// The gate's verdict as a sentence, without a period.
 #[must_use]
 pub fn verdict(digest: &Digest) -> String {
     let failing = digest.tests(Kind::Failing);
@@ -41,7 +42,7 @@ pub fn verdict(digest: &Digest) -> String {
 }
 
 impl GateReport {
-    /// The answer of the gate, without a period.
+    /// The gate's verdict as a sentence, without a period.
     #[must_use]
     pub fn verdict_sentence(&self) -> String {
         if self.is_strict() && self.digest.verdict == Verdict::Passed {
@@ -80,7 +81,7 @@ impl GateReport {
     }
 }
 
-/// What the results of a test say.
+/// Describes a test's recent results.
 #[must_use]
 pub fn test(digest: &TestDigest) -> String {
     let since = digest.since.as_deref().unwrap_or_default();
@@ -98,7 +99,7 @@ pub fn test(digest: &TestDigest) -> String {
     }
 }
 
-/// What has changed between two runs.
+/// Describes a change between two runs.
 #[must_use]
 pub fn change(change: &Change) -> String {
     let value = |value: &Option<String>| value.clone().unwrap_or_else(|| "none".to_owned());

@@ -1,4 +1,4 @@
-//! Every output of a gate says the same as its exit status.
+//! Tests that every output format of the gate agrees with its exit status.
 
 use multibeam_compare::input::{Outcome, Target};
 use multibeam_model::SpecState;

@@ -1,4 +1,4 @@
-//! The web page.
+//! Tests the HTML output of the grid.
 
 use std::time::Duration;
 

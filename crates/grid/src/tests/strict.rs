@@ -1,4 +1,4 @@
-//! The strict gate, and what every output says of specs that have stopped running.
+//! Tests the strict gate, and how each output format reports specs that have stopped running.
 
 use super::{add, of};
 use crate::Rules;

@@ -6,7 +6,7 @@ use std::io::{Chain, Cursor, Read};
 use csv::StringRecord;
 use encoding_rs_io::DecodeReaderBytes;
 
-/// What separates two fields.
+/// The supported field delimiters.
 const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
 
 /// How many rows are searched for the header.
@@ -24,7 +24,7 @@ pub(super) struct Records<R: Read> {
     pub(super) header: StringRecord,
     /// Whether numbers have a decimal comma.
     pub(super) decimal_comma: bool,
-    /// How many lines the reader is behind: it sees the second half of a line end only afterwards.
+    /// A correction for the reader's line numbers: with CRLF, it sees each LF only when it reads the next record.
     line_offset: u64,
     record: StringRecord,
 }
@@ -88,7 +88,7 @@ pub(super) fn filled_field_count(record: &StringRecord) -> usize {
     filled.last().map_or(0, |(last, _)| last + 1)
 }
 
-/// One line that may be a header.
+/// Splits a candidate header line into fields.
 fn fields(line: &str, delimiter: u8) -> StringRecord {
     let line = line.trim_start_matches('\u{feff}').trim_end();
     line.split(char::from(delimiter)).map(|field| field.trim_matches('"')).collect()

@@ -1,4 +1,4 @@
-//! Copying one image, with everything that it consists of.
+//! Copies one image to a mirror, with all its manifests and blobs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,14 +16,13 @@ use crate::manifest::{Descriptor, Digest, Manifest, ManifestContent, Platform, p
 use crate::store::Image;
 use crate::unpack::limit_exceeded;
 
-/// How many blobs of an image are copied at a time.
 const MAX_CONCURRENT_BLOBS: usize = 4;
 
-/// Says of an attestation which image it is about.
+/// The annotation that links an attestation to its image.
 const SUBJECT_ANNOTATION: &str = "vnd.docker.reference.digest";
 
-/// Copies an image, and returns how many bytes were sent. Its name comes last, so that whoever finds it finds a
-/// whole image.
+/// Copies an image, and returns how many bytes were sent. The tag is written last, so it never points to an incomplete
+/// image.
 pub(super) async fn copy_image(
     source: &Image<'_>,
     image: &Reference,
@@ -62,7 +61,7 @@ pub(super) async fn copy_image(
         }
     }
     let total = blobs.values().map(|blob| blob.size).sum();
-    // A blob travels once or twice: from a registry to here, and from here to a registry.
+    // A blob is transferred up to twice: downloaded from one registry, and uploaded to another.
     let transfers =
         (u64::from(source.remote_reference().is_some()) + u64::from(target.is_remote())).max(1);
     let (transferred, sent) = (AtomicU64::new(0), AtomicU64::new(0));
@@ -74,7 +73,7 @@ pub(super) async fn copy_image(
     let one = |blob: &'_ Descriptor| {
         let blob = blob.clone();
         async move {
-            // The manifest tells nodes where to get a foreign layer, so the copy is whole without it.
+            // Nodes get a foreign layer from the URL in the manifest, so the copy is complete without it.
             let is_skipped = blob.is_foreign() && !source.has_blob(&blob).await?;
             if is_skipped || to.has_or_mount_blob(image, &blob, source.remote_reference()).await? {
                 add_progress(blob.size * transfers);
@@ -85,7 +84,7 @@ pub(super) async fn copy_image(
             if source.remote_reference().is_none() && !to.is_remote() {
                 add_progress(blob.size);
             }
-            // Only a blob from a registry is there.
+            // The temporary file exists only for a downloaded blob.
             let _ = fs::remove_file(scratch.join(blob.digest.hex()));
             sent.fetch_add(blob.size, Ordering::Relaxed);
             Ok::<(), ImageError>(())
@@ -102,13 +101,13 @@ pub(super) async fn copy_image(
     Ok(sent)
 }
 
-/// Turns how much of a blob has travelled into steps. After a broken connection, a step can lead back.
+/// Converts cumulative byte counts into deltas. After a broken connection, a delta can be negative, and wraps.
 fn as_deltas(on_delta: &(impl Fn(u64) + Sync)) -> impl Fn(u64) + Send + Sync {
     let last = AtomicU64::new(0);
     move |total| on_delta(total.wrapping_sub(last.swap(total, Ordering::Relaxed)))
 }
 
-/// Leaves out what is for other platforms. The rest of the index stays as it is.
+/// Removes the entries for other platforms from an index, and leaves the rest unchanged.
 fn filter_platforms(
     image: &str,
     root_manifest: Manifest,

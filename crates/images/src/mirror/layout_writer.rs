@@ -1,4 +1,4 @@
-//! Writing an OCI layout.
+//! Writes images to an OCI layout directory, and packs it into an archive.
 
 use std::fs::{self, File, TryLockError};
 use std::io::{self, BufWriter, Read, Write as _};
@@ -16,12 +16,12 @@ use crate::limits::MAX_ARCHIVE_BYTES;
 use crate::manifest::{Digest, Manifest, OCI_INDEX};
 use crate::scratch::LockedTempDir;
 
-/// A folder with an OCI layout. Every file in it is whole.
+/// A directory with an OCI layout. Every file is written atomically.
 pub(super) struct LayoutWriter {
     path: PathBuf,
     scratch: LockedTempDir,
     next_temp_id: AtomicU64,
-    /// Keeps other commands out of the folder of an archive.
+    /// Locks an archive's staging directory against other commands.
     lock: Option<File>,
 }
 
@@ -35,12 +35,12 @@ impl LayoutWriter {
         Ok(writer)
     }
 
-    /// The folder in which an archive grows. It starts with the images that the archive has.
+    /// Opens the staging directory for an archive, and fills it with the archive's existing images.
     pub(super) fn for_archive(archive: &Path, path: &Path) -> Result<Self, ImageError> {
         let is_new = !path.exists();
         let mut writer = Self::new(path)?;
         let lock = File::open(path).map_err(ImageError::write(path))?;
-        // Some network drives have no locks for folders.
+        // Some network file systems cannot lock directories.
         if let Err(TryLockError::WouldBlock) = lock.try_lock() {
             let busy = io::Error::other("another command is writing it");
             return Err(ImageError::write(archive)(busy));
@@ -66,14 +66,14 @@ impl LayoutWriter {
         for digest in blobs.iter().filter(|digest| !self.has_blob(digest)) {
             self.put_blob(digest, &mut layout.blob(digest, MAX_ARCHIVE_BYTES)?.reader())?;
         }
-        // What an earlier try has left is newer.
+        // Entries staged by an earlier attempt are newer than the archive's.
         self.edit_index(|newer| {
             images.retain(|old| !newer.iter().any(|new| is_same_entry(old, new)));
             newer.splice(..0, images);
         })
     }
 
-    /// Whether a blob is there and undamaged.
+    /// Whether a blob exists and matches its digest.
     pub(super) fn has_blob(&self, digest: &Digest) -> bool {
         let blob = FileTree::Directory(self.path.clone()).open(&blob_path(digest));
         blob.and_then(|blob| blob.digest()).is_ok_and(|actual| actual == *digest)
@@ -87,7 +87,7 @@ impl LayoutWriter {
         if self.has_blob(digest) { Ok(()) } else { self.write(&blob_path(digest), content) }
     }
 
-    /// Adds an image to the list, in place of an older one with its name.
+    /// Replaces any older entry with the same name.
     pub(super) fn add_to_index(
         &self,
         image: &Reference,
@@ -107,7 +107,7 @@ impl LayoutWriter {
     }
 
     fn edit_index(&self, edit: impl FnOnce(&mut Vec<Value>)) -> Result<(), ImageError> {
-        // Another command may be copying another release to this folder.
+        // Another command may be copying another release to this directory.
         let _lock = File::open(self.path.join("blobs")).inspect(|blobs| drop(blobs.lock()));
         let path = self.path.join(INDEX_FILE);
         let mut images: Vec<Value> = match read_small_file(&path) {
@@ -127,7 +127,7 @@ impl LayoutWriter {
         self.write(INDEX_FILE, &mut index.to_string().as_bytes())
     }
 
-    /// Writes the layout to an archive, which replaces an older one when it is whole.
+    /// Packs the layout into an archive, atomically replacing any older one.
     pub(super) fn pack(&self, archive: &Path) -> Result<(), ImageError> {
         let temp_path = self.scratch.path().join("new.tar");
         let pack = |file: &mut File| -> io::Result<()> {
@@ -151,13 +151,13 @@ impl LayoutWriter {
             .map_err(ImageError::write(archive))
     }
 
-    /// Removes the folder.
+    /// Deletes the directory.
     pub(super) fn remove(self) -> Result<(), ImageError> {
         drop(self.scratch);
         fs::remove_dir_all(&self.path).map_err(ImageError::write(&self.path))
     }
 
-    /// Writes a file that is either there as a whole or not at all.
+    /// Writes a file atomically.
     fn write(&self, name: &str, content: &mut dyn Read) -> Result<(), ImageError> {
         let temp_path =
             self.scratch.path().join(self.next_temp_id.fetch_add(1, Ordering::Relaxed).to_string());

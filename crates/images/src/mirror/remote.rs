@@ -11,12 +11,11 @@ use crate::files::FileSlice;
 use crate::manifest::{Descriptor, Digest, Manifest};
 use crate::registry::{Registry, RegistryAccess};
 
-/// A registry that gets images.
 pub(super) struct RegistryWriter {
     access: RegistryAccess,
     /// Opened for the first image.
     registry: OnceCell<Registry>,
-    /// An image there that has a blob. Others can take it from there.
+    /// For each blob, an image in this registry from which it can be mounted.
     mount_sources: Mutex<BTreeMap<Digest, Reference>>,
 }
 
@@ -33,6 +32,8 @@ impl RegistryWriter {
         self.registry(image).await.map(drop)
     }
 
+    /// Returns whether the repository of `image` has the blob, after trying to mount a missing one from another
+    /// repository.
     pub(super) async fn has_or_mount_blob(
         &self,
         image: &Reference,

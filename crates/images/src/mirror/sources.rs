@@ -1,4 +1,4 @@
-//! Where images are copied from.
+//! Finds the images to mirror in local layouts or registries.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,21 +14,22 @@ use crate::source::SuiteSource;
 use crate::store::Image;
 use crate::suite::binaries_dir;
 
-/// The places in which an image is looked for, in the order of the fields.
+/// The sources to search for an image, in field order.
 pub(super) struct ImageSources<'a> {
-    /// Each with the manifests of its images, by their whole names.
+    /// Local layouts, each with its manifest digests by full image name.
     layouts: Vec<(Layout, BTreeMap<String, Digest>)>,
     /// The mirror that the suite is from.
     mirror: Option<&'a str>,
-    /// Whether the registry in the name of an image may be asked.
+    /// Whether to fall back to the registry in the image's name.
     uses_origin: bool,
     access: &'a RegistryAccess,
-    /// The registries that were asked before, by host, or why they cannot be reached.
+    /// Registry connections by host, or the reason that a host is unreachable.
     registries: BTreeMap<String, Result<Registry, String>>,
 }
 
 impl<'a> ImageSources<'a> {
-    /// `from` takes the place of the images' own registries. `suite` is the source and the tag of the conformance image.
+    /// If `from` is set, that directory or archive is searched instead of the images' own registries. `suite` is the
+    /// source and the tag of the conformance image.
     pub(super) fn open(
         access: &'a RegistryAccess,
         from: Option<&Path>,
@@ -62,7 +63,7 @@ impl<'a> ImageSources<'a> {
         Ok(Self { layouts, mirror, uses_origin, access, registries })
     }
 
-    /// Finds an image. If no place has it, the error is that of the last one.
+    /// Finds an image. If no source has it, returns the last one's error.
     pub(super) async fn find(
         &mut self,
         image: &Reference,
@@ -87,7 +88,7 @@ impl<'a> ImageSources<'a> {
 
     async fn manifest(&mut self, image: &Reference) -> Result<Manifest, ImageError> {
         let result = async { self.registry(image).await?.manifest(image).await }.await;
-        // Nobody wants to wait for it once more for each image.
+        // Remember the failure, to avoid the same timeout for every image.
         if let Err(ImageError::Unreachable { why, .. }) = &result {
             self.registries.insert(image.registry().to_owned(), Err(why.clone()));
         }
@@ -105,7 +106,7 @@ impl<'a> ImageSources<'a> {
     }
 }
 
-/// Of two images with one name, the first counts.
+/// If two images have the same name, the first wins.
 fn digests_by_name(layout: &Layout) -> BTreeMap<String, Digest> {
     let digests = layout.images().iter().rev().flat_map(|image| {
         let image_names = image.names.iter().cloned().chain(image.full_names());

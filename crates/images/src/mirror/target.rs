@@ -1,4 +1,4 @@
-//! Where images are copied to.
+//! The destination of mirrored images: a registry, a directory, or an archive.
 
 use std::path::{Path, PathBuf};
 
@@ -14,20 +14,20 @@ use crate::names;
 use crate::registry::RegistryAccess;
 use crate::source::is_explicit_path;
 
-/// A place for images.
+/// A destination for mirrored images.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MirrorTarget {
     /// A registry, with or without a path, such as `localhost:5000/k8s`.
     Registry(String),
-    /// A folder with an OCI layout. It is made if it is missing.
+    /// A directory with an OCI layout. It is created if it is missing.
     Directory(PathBuf),
     /// An archive with an OCI layout.
     Archive(PathBuf),
 }
 
 impl MirrorTarget {
-    /// Reads what a user wrote: a name that ends with `.tar` is an archive, one that begins with `/`, `./`, or
-    /// `../` or exists is a folder, and the rest is a registry.
+    /// Parses user input. A name that ends with `.tar` is an archive. One that exists or starts with `/`, `./`, or
+    /// `../` is a directory. Anything else is a registry.
     ///
     /// # Errors
     /// When it is none of these.
@@ -55,7 +55,7 @@ impl MirrorTarget {
         matches!(self, Self::Registry(mirror) if mirror.split('/').next() == Some(registry))
     }
 
-    /// The name that an image has there. Folders and archives keep the name of the suite.
+    /// The image's name at this destination. Directories and archives keep the original name.
     pub(super) fn mirrored_name(&self, image: &Reference) -> String {
         match self {
             Self::Registry(mirror) => names::name_in_mirror(image, mirror).whole(),
@@ -64,12 +64,12 @@ impl MirrorTarget {
     }
 }
 
-/// An open [`MirrorTarget`].
+/// Writes blobs and manifests to a [`MirrorTarget`].
 #[expect(clippy::large_enum_variant, reason = "there is one for a whole command")]
 pub(super) enum MirrorWriter {
     Registry(RegistryWriter),
     Directory(LayoutWriter),
-    /// The folder becomes an archive at the end.
+    /// A staging directory, and the archive that it is packed into at the end.
     Archive(LayoutWriter, PathBuf),
 }
 
@@ -84,12 +84,12 @@ impl MirrorWriter {
         })
     }
 
-    /// Whether blobs travel to it.
+    /// Whether blobs are uploaded over the network.
     pub(super) fn is_remote(&self) -> bool {
         matches!(self, Self::Registry(_))
     }
 
-    /// Prepares for an image.
+    /// Connects to the image's registry, if the target is one.
     pub(super) async fn prepare(&self, image: &Reference) -> Result<(), ImageError> {
         match self {
             Self::Registry(remote) => remote.connect(image).await,
@@ -97,8 +97,7 @@ impl MirrorWriter {
         }
     }
 
-    /// Whether a blob is there, or could be taken from another image there. `from` is where it would be copied
-    /// from.
+    /// Whether the target has a blob, after trying to mount it from another repository. `from` is the source image.
     pub(super) async fn has_or_mount_blob(
         &self,
         image: &Reference,
@@ -111,7 +110,7 @@ impl MirrorWriter {
         }
     }
 
-    /// Writes a blob. `told` gets the number of bytes that were sent.
+    /// Writes a blob. `on_bytes` receives the number of bytes sent.
     pub(super) async fn put_blob(
         &self,
         image: &Reference,
@@ -127,7 +126,8 @@ impl MirrorWriter {
         }
     }
 
-    /// Writes a manifest of an image: one of those that its index lists, or the one with its name.
+    /// Writes a manifest. The root manifest is the one that the image's name points to, as opposed to an entry of its
+    /// index.
     pub(super) async fn put_manifest(
         &mut self,
         image: &Reference,
@@ -143,7 +143,8 @@ impl MirrorWriter {
         }
     }
 
-    /// Writes the archive, if this is one. Its folder stays if images failed, so that the next try is shorter.
+    /// Packs the archive, if the target is one. Keeps the staging directory if any image failed, so that a retry can
+    /// resume.
     pub(super) fn finish(self, is_complete: bool) -> Result<(), ImageError> {
         let Self::Archive(writer, archive) = self else { return Ok(()) };
         writer.pack(&archive)?;

@@ -1,4 +1,4 @@
-//! How this user reaches registries: without TLS or with which authorities, and with which logins.
+//! The user's settings for container registries: plain HTTP, trusted CAs, and credential files.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -15,7 +15,7 @@ use super::host::is_loopback;
 /// The variable with the hosts that may be reached over plain HTTP.
 pub(super) const PLAIN_HTTP_VAR: &str = "MULTIBEAM_PLAIN_HTTP";
 
-/// The variable with a file of authorities that are trusted beside those of the host.
+/// The variable that names a file of CAs to trust in addition to the system's.
 pub(super) const EXTRA_CA_VAR: &str = "MULTIBEAM_REGISTRY_CA";
 
 /// How registries are reached. The settings are those of docker and Podman, and two variables of our own.
@@ -23,9 +23,9 @@ pub(super) const EXTRA_CA_VAR: &str = "MULTIBEAM_REGISTRY_CA";
 pub struct RegistryAccess {
     plain_http: Vec<String>,
     pub(super) extra_ca: Option<PathBuf>,
-    /// Folders that have a folder with certificates for each registry.
+    /// The `certs.d` directories, which have one subdirectory per registry.
     pub(super) certs_dirs: Vec<PathBuf>,
-    /// The first one that has a login counts.
+    /// Credential files, in order of precedence.
     pub(super) login_files: Vec<PathBuf>,
     pub(super) sleep: Arc<dyn Fn(Duration) -> BoxFuture<'static, ()> + Send + Sync>,
 }
@@ -63,7 +63,7 @@ impl RegistryAccess {
             join(&config, "containers/auth.json"),
         ];
         let plain = variable(PLAIN_HTTP_VAR).unwrap_or_default().to_string_lossy().to_lowercase();
-        // People paste what they wrote elsewhere: `http://lab:5000/k8s`.
+        // Also accept pasted URLs, such as `http://lab:5000/k8s`.
         let hosts = plain
             .split([',', ' '])
             .filter_map(|host| host.trim_start_matches("http://").split('/').next());
@@ -76,7 +76,7 @@ impl RegistryAccess {
         }
     }
 
-    /// Calls a function in place of each pause between two tries.
+    /// Calls `pause` instead of sleeping between retries.
     #[must_use]
     pub fn pausing_with(self, pause: impl Fn(Duration) + Send + Sync + 'static) -> Self {
         let sleep = move |time| {
@@ -86,7 +86,7 @@ impl RegistryAccess {
         Self { sleep: Arc::new(sleep), ..self }
     }
 
-    /// Whether a host, with its port if it has one, may be reached without TLS. As with docker, this machine may.
+    /// Whether `host` (with its port, if any) may be reached without TLS. As in Docker, loopback always may.
     pub(super) fn allows_plain_http(&self, host: &str) -> bool {
         is_loopback(host) || self.plain_http.contains(&host.to_lowercase())
     }

@@ -20,8 +20,8 @@ use crate::error::ImageError;
 use crate::manifest::{Descriptor, Digest};
 
 impl Registry {
-    /// Downloads a blob to a new file, and goes on where a connection broke. `told` gets the number of bytes
-    /// that have arrived.
+    /// Downloads a blob to a new file, and resumes after broken connections. `on_bytes` receives the number of bytes
+    /// downloaded.
     pub(crate) async fn download(
         &self,
         image: &Reference,
@@ -43,7 +43,7 @@ impl Registry {
             if download.bytes_written > furthest {
                 (tries, furthest) = (RetryState::default(), download.bytes_written);
             }
-            // It served the blob before, so what it refuses is the range.
+            // The registry served this blob before, so it must be rejecting the range request.
             if is_resumed
                 && matches!(
                     failure.kind,
@@ -72,7 +72,7 @@ impl Registry {
         download.file.flush().await.map_err(ImageError::write(path))
     }
 
-    /// Downloads what one connection brings of a blob.
+    /// Downloads the rest of a blob with one request.
     async fn download_remainder(
         &self,
         image: &Reference,
@@ -97,7 +97,7 @@ impl Registry {
             |failure| DownloadError::Request(with_redirect_host(failure, &url, base));
         let is_wrong_range = |range: &str| !range.starts_with(&format!("bytes {from}-"));
         if response.status() != StatusCode::PARTIAL_CONTENT {
-            // The registry cannot go on in the middle.
+            // The registry sends the blob from its start.
             download.restart().await.map_err(DownloadError::Disk)?;
         } else if header_text(&response, CONTENT_RANGE).is_some_and(is_wrong_range) {
             return Err(request_error(RegistryFailure::new(
@@ -127,7 +127,7 @@ impl Registry {
                     )));
                 }
             };
-            // More than announced cannot be right. The digest tells.
+            // The digest check catches any excess bytes.
             download.hash.update(&bytes);
             download.file.write_all(&bytes).await.map_err(DownloadError::Disk)?;
             download.bytes_written += bytes.len() as u64;
@@ -137,7 +137,7 @@ impl Registry {
     }
 }
 
-/// A blob on its way to a file.
+/// The state of a download in progress.
 struct Download {
     file: File,
     hash: Sha256,

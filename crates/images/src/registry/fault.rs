@@ -1,4 +1,4 @@
-//! Why a registry does not do what it is asked, and whether asking again helps.
+//! Classifies failed registry requests, and decides whether and when to retry them.
 
 use std::time::Duration;
 
@@ -7,42 +7,42 @@ use serde::Deserialize;
 
 use super::access::{EXTRA_CA_VAR, PLAIN_HTTP_VAR};
 
-/// How often a registry is asked, if it is busy or the connection breaks.
+/// Attempts after a server error or a broken connection.
 const MAX_ATTEMPTS: u32 = 6;
 
-/// How often a connection is tried that fails at once.
+/// Attempts if connecting fails immediately.
 const MAX_CONNECT_ATTEMPTS: u32 = 5;
 
-/// How often something is tried that took all its time.
+/// Attempts after a timeout.
 const MAX_TIMEOUT_ATTEMPTS: u32 = 2;
 
-/// How often a registry is asked that limits requests. registry.k8s.io counts them in windows of 30 s.
+/// Attempts when rate-limited. registry.k8s.io counts requests in windows of 30 s.
 const MAX_THROTTLED_ATTEMPTS: u32 = 9;
 
-/// The pause before the second try. Each later one is twice as long.
+/// The delay before the first retry. It doubles each time.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(250);
 
-/// How long all pauses of one request may be. A registry that asks for more is not waited for.
+/// The limit for all delays of one request. A longer `Retry-After` fails the request.
 const MAX_TOTAL_BACKOFF: Duration = Duration::from_secs(180);
 
-/// The length of an answer that is shown.
+/// How much of an error response is shown.
 const MAX_MESSAGE_CHARS: usize = 400;
 
 /// Why a request failed.
 #[derive(Debug)]
 pub(super) struct RegistryFailure {
     pub(super) kind: FailureKind,
-    /// Without URLs.
+    /// The message, which contains no URLs.
     pub(super) message: String,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FailureKind {
-    /// There is no such thing.
+    /// Status 404.
     NotFound,
     /// The login is missing or wrong.
     Refused,
-    /// Forbidden by a server that knows no logins.
+    /// Forbidden by a server that offers no authentication.
     Blocked,
     /// Too many requests, with the time that the server asks for.
     Throttled(Option<Duration>),
@@ -62,7 +62,7 @@ pub(super) enum FailureKind {
     Other,
 }
 
-/// The failed tries of one request.
+/// The failed attempts and total delay of one request.
 #[derive(Default)]
 pub(super) struct RetryState {
     failed_attempts: u32,
@@ -80,11 +80,11 @@ impl RegistryFailure {
         Self::new(kind, format!("no answer within {} s", limit.as_secs()))
     }
 
-    /// A request that got no answer, from a registry or from a host that it named.
+    /// Classifies a request that got no response, from the registry or a host that it referred to.
     pub(super) fn from_transport_error(error: &reqwest::Error, registry: &str) -> Self {
-        // The outer causes tell of the client's parts, and contain URLs.
+        // The outer errors only describe client internals, and contain URLs.
         let cause = root_cause(error);
-        // The errors of TLS come wrapped in those of I/O, which do not give them away as causes.
+        // Match on text, because TLS errors are wrapped in I/O errors, whose `source()` hides them.
         if cause.contains("InvalidContentType") {
             let hint =
                 format!("set {PLAIN_HTTP_VAR}={registry} to allow plain HTTP for this registry");
@@ -115,7 +115,7 @@ impl RegistryFailure {
         Self::new(FailureKind::Untrusted, format!("{problem} (hint: {hint})"))
     }
 
-    /// An answer with an error. `has_auth` says whether its server takes any.
+    /// Classifies an error response. `has_auth` is whether the server uses authentication.
     pub(super) fn from_status(
         code: u16,
         retry_after: Option<Duration>,
@@ -136,7 +136,7 @@ impl RegistryFailure {
         Self::new(kind, format!("status {code}{text}{}", wait_note.unwrap_or_default()))
     }
 
-    /// Says which other host the fault is from.
+    /// Prefixes the message, to name the other host that failed.
     pub(super) fn with_prefix(self, prefix: &str) -> Self {
         Self { message: format!("{prefix}: {}", self.message), ..self }
     }
@@ -167,7 +167,7 @@ impl RetryState {
     }
 }
 
-/// What a registry says in the body of an error, on one line. Of a web page, nothing.
+/// Formats a registry's error body as one line. Empty for an HTML page.
 pub(super) fn error_message(body: &[u8]) -> String {
     #[derive(Deserialize)]
     struct Envelope {

@@ -1,4 +1,4 @@
-//! HTTP to a registry, and to the hosts that it sends its clients to.
+//! The HTTP client for a registry and the hosts that it redirects to.
 
 use std::time::Duration;
 
@@ -17,7 +17,6 @@ use crate::error::ImageError;
 /// Time to connect, including TLS.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How many redirects a request follows.
 const MAX_REDIRECTS: usize = 10;
 
 /// Adds headers and a body to a request. It is called again after a redirect.
@@ -26,7 +25,7 @@ pub(super) type RequestCustomizer<'a> =
 
 pub(super) struct RegistryHttpClient {
     registry: String,
-    /// No proxy can reach a server on this machine, whatever `HTTP_PROXY` says.
+    /// Used for loopback hosts, which no proxy can reach, regardless of `HTTP_PROXY`.
     direct: Client,
     proxied: Client,
 }
@@ -52,7 +51,7 @@ impl RegistryHttpClient {
         })
     }
 
-    /// Sends a request, and follows redirects. Only the server of `base` gets the authorization.
+    /// Sends a request, and follows redirects. `authorization` is sent only to the origin of `base`.
     pub(super) async fn send(
         &self,
         method: &Method,
@@ -89,7 +88,7 @@ impl RegistryHttpClient {
     }
 }
 
-/// Names the host of a fault, if that is not the server of `base`. A firewall has to let it through as well.
+/// Adds the failing host to the message if it differs from `base`, because a firewall must allow that host too.
 pub(super) fn with_redirect_host(
     failure: RegistryFailure,
     url: &Url,
@@ -109,7 +108,7 @@ pub(super) fn location_url(response: &Response) -> Option<Url> {
     response.url().join(header_text(response, LOCATION)?).ok()
 }
 
-/// Reads the body of an answer. One of more than `max_bytes` bytes is an error.
+/// Reads a response body. Fails if it is longer than `max_bytes`.
 pub(super) async fn read_body(
     mut response: Response,
     max_bytes: u64,

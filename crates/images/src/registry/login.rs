@@ -1,4 +1,4 @@
-//! Logins to registries, as `docker login` and `podman login` store them.
+//! Reads the registry credentials that `docker login` and `podman login` store.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -13,7 +13,7 @@ use serde::de::IgnoredAny;
 
 use crate::files::read_small_file;
 
-/// How long a helper program may take. It may ask the user for a password.
+/// How long a credential helper may take. It may ask the user for a password.
 const HELPER_TIMEOUT: Duration = Duration::from_secs(60);
 
 const NO_LOGIN_NOTE: &str = " without a login";
@@ -21,16 +21,16 @@ const UNREADABLE_NOTE: &str = " (the stored login cannot be read)";
 
 /// A name and a password.
 pub(super) struct Login {
-    /// Both, as Basic authentication sends them.
+    /// `user:password` in base64, for Basic authentication.
     pub(super) encoded: String,
     pub(super) password: String,
 }
 
 /// The logins to one registry. Without one, requests are anonymous.
 pub(super) struct Logins {
-    /// By the path that they are for. Podman has logins for parts of a registry; the whole is `""`.
+    /// Keyed by repository path, which Podman supports. The key `""` covers the whole registry.
     by_path: BTreeMap<String, Login>,
-    /// Why there is none for the whole registry.
+    /// Explains a missing login in error messages.
     pub(super) problem: &'static str,
 }
 
@@ -45,7 +45,7 @@ impl Logins {
         }
     }
 
-    /// The login with the longest path that a repository is in.
+    /// The login whose path is the longest prefix of `repository`.
     pub(super) fn for_repository(&self, repository: &str) -> Option<&Login> {
         let parents = repository.rmatch_indices('/').map(|(end, _)| &repository[..end]);
         [repository].into_iter().chain(parents).chain([""]).find_map(|path| self.by_path.get(path))
@@ -85,7 +85,8 @@ impl Logins {
         logins
     }
 
-    /// The errors themselves may contain the output of a helper, and so a password.
+    /// Records a login, or a fixed description of the error. The error itself may quote a helper's output, and so a
+    /// password.
     fn add(&mut self, path: &str, credential: Result<DockerCredential, CredentialRetrievalError>) {
         use CredentialRetrievalError as E;
         self.problem = match credential {

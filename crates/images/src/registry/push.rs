@@ -1,4 +1,4 @@
-//! Sending images to a registry.
+//! Pushes blobs and manifests to a registry.
 
 use std::io::{self, Read as _};
 use std::pin::pin;
@@ -24,14 +24,13 @@ use crate::manifest::{Digest, Manifest};
 /// How long a registry may take to check a blob that it got, or to accept more of it.
 const STALL_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How often the progress of an upload is looked at.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// How much of a blob is read at once.
 const CHUNK_BYTES: usize = 256 << 10;
 
 impl Registry {
-    /// Whether an image that is pushed has a blob already.
+    /// Whether the destination repository already has a blob.
     pub(crate) async fn has_pushed_blob(
         &self,
         image: &Reference,
@@ -40,7 +39,7 @@ impl Registry {
         self.has_blob(image, blob, Scope::Push(image.repository())).await
     }
 
-    /// Takes a blob from another image of the registry. Not every registry and login allows this.
+    /// Mounts a blob from another repository of the registry. Not every registry and login allows this.
     pub(crate) async fn mount(&self, image: &Reference, from: &Reference, blob: &Digest) -> bool {
         let (to, from) = (image.repository(), from.repository());
         let path = format!("{to}/blobs/uploads/?mount={blob}&from={from}");
@@ -50,7 +49,7 @@ impl Registry {
         matches!(result, Ok(Ok(response)) if response.status() == StatusCode::CREATED)
     }
 
-    /// Sends a blob. `told` gets the number of bytes that were sent.
+    /// Uploads a blob. `on_bytes` receives the number of bytes sent.
     pub(crate) async fn upload(
         &self,
         image: &Reference,
@@ -86,7 +85,7 @@ impl Registry {
         let result =
             self.with_retries(|| self.session.send(Method::PUT, &path, scope, &customize)).await;
         result.map(drop).map_err(|mut failure| {
-            // Docker's own registry refuses them with status 500.
+            // Docker's own registry rejects foreign layers with status 500.
             if matches!(failure.kind, FailureKind::Other | FailureKind::Busy) && manifest.has_foreign_layers() {
                 failure.kind = FailureKind::Other;
                 failure.message += " (hint: it may not allow foreign layers, which images for Windows have; allow their URLs there, or leave those images out with `--platform linux/amd64`)";
@@ -118,7 +117,7 @@ impl Registry {
         self.session.send(Method::PUT, upload_url.as_str(), scope, &customize).await.map(drop)
     }
 
-    /// In a push, a 404 is a refusal as well: some registries want each repository to be made first.
+    /// In a push, a 404 is also a rejection: some registries require each repository to be created first.
     fn push_error(&self, image: &Reference, failure: RegistryFailure) -> ImageError {
         match failure.kind {
             FailureKind::NotFound | FailureKind::Blocked | FailureKind::Other => {
@@ -138,7 +137,7 @@ fn with_empty_body(request: RequestBuilder) -> RequestBuilder {
     request.header(CONTENT_LENGTH, 0)
 }
 
-/// The content of a blob, with a count of what was taken.
+/// Streams a blob, and adds the bytes read to `sent`.
 fn body(
     blob: &FileSlice,
     sent: Arc<AtomicU64>,

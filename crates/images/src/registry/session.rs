@@ -1,4 +1,4 @@
-//! Single requests to a registry, with the login or token that it asks for.
+//! Authenticates requests to a registry, with Basic authentication or bearer tokens.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -18,15 +18,15 @@ use super::http::{
 use super::login::{Login, Logins};
 use crate::error::ImageError;
 
-/// The size of a token, or of the text of an error.
+/// The size limit for token and error responses.
 const MAX_SMALL_BODY_BYTES: u64 = 1 << 20;
 
-/// What a request needs the right to.
+/// The repository access that a request needs.
 #[derive(Clone, Copy)]
 pub(super) enum Scope<'a> {
     Pull(&'a str),
     Push(&'a str),
-    /// To push to the first repository what the second one has.
+    /// Push to the first repository, and pull from the second.
     Mount(&'a str, &'a str),
 }
 
@@ -39,11 +39,12 @@ enum Challenge {
 
 #[derive(Default)]
 struct State {
-    /// None: it has not asked for a login.
+    /// `None` until the registry asks for authentication.
     challenge: Option<Challenge>,
     tokens: BTreeMap<Vec<String>, String>,
 }
 
+/// The HTTP client, credentials, and cached tokens for one registry.
 pub(super) struct Session {
     pub(super) host: String,
     pub(super) access: RegistryAccess,
@@ -73,21 +74,20 @@ impl Session {
         self.base.get_or_try_init(|| self.discover_base_url()).await
     }
 
-    /// The logins, if the registry asks for one. A helper program may take long to tell them.
+    /// The stored credentials, if the registry asks for authentication. A credential helper may make this slow.
     pub(super) async fn logins(&self) -> Option<&Logins> {
         self.state().challenge.as_ref()?;
         Some(self.logins.get_or_init(|| Logins::find(&self.access.login_files, &self.host)).await)
     }
 
-    /// What is wrong with the stored login to a repository, if anything.
+    /// Explains why there is no login for a repository. Empty if there is one.
     pub(super) fn login_problem(&self, repository: &str) -> &'static str {
         let lacking =
             self.logins.get().filter(|logins| logins.for_repository(repository).is_none());
         lacking.map_or("", |logins| logins.problem)
     }
 
-    /// Sends a request to a path below `/v2/`, or to a URL that the registry gave. An answer with an error is a
-    /// fault.
+    /// Sends a request to a path below `/v2/`, or to a URL that the registry returned. Fails on an error status.
     pub(super) async fn send(
         &self,
         method: Method,
@@ -125,7 +125,7 @@ impl Session {
         };
         let may_be_plain = self.access.allows_plain_http(&self.host);
         let mut result = ping(if may_be_plain { "http" } else { "https" }).await;
-        // This is how servers with TLS answer a request without it.
+        // TLS servers react to plain HTTP with a 400, or by closing the connection.
         let may_want_tls = match &result {
             Ok((_, response)) => response.status() == StatusCode::BAD_REQUEST,
             Err(failure) => failure.kind == FailureKind::Disconnected,
@@ -141,12 +141,12 @@ impl Session {
         if status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS {
             return Err(self.failure_from(response, &base, None).await);
         }
-        // Whatever else is wrong shows at the first request for an image.
+        // Any other problem surfaces with the first image request.
         self.record_challenge(&response, &base);
         Ok(base)
     }
 
-    /// Whether the registry itself asks for a login.
+    /// Stores the challenge and returns true if the registry itself responded with 401.
     fn record_challenge(&self, response: &Response, base: &Url) -> bool {
         let is_same_origin = response.url().origin() == base.origin();
         let is_challenge = is_same_origin && response.status() == StatusCode::UNAUTHORIZED;
@@ -238,7 +238,7 @@ impl Session {
         })
     }
 
-    /// What an answer with an error means. `base` is the server that was asked.
+    /// Converts an error response, and redacts credentials from it. `base` is the server that was originally contacted.
     async fn failure_from(
         &self,
         response: Response,
@@ -275,7 +275,7 @@ fn basic_auth_header(login: Option<&Login>) -> Result<Option<HeaderValue>, Regis
     login.map(|login| sensitive_header(&format!("Basic {}", login.encoded))).transpose()
 }
 
-/// The value of a header that no log shows.
+/// Builds a header value that is hidden from logs.
 fn sensitive_header(text: &str) -> Result<HeaderValue, RegistryFailure> {
     let mut value = HeaderValue::from_str(text).map_err(|_| {
         RegistryFailure::new(FailureKind::Other, "its token cannot be sent in a header")

@@ -1,4 +1,4 @@
-//! TLS to a registry: whom to trust, and what to present.
+//! Configures TLS to a registry: trusted CAs and the client certificate.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,8 +14,8 @@ use super::access::RegistryAccess;
 use crate::error::ImageError;
 use crate::files::read_small_file;
 
-/// Trusts the authorities of this host, the user's extra ones, and the `*.crt` in the registry's folders in
-/// `certs.d`. A `*.cert` there with its `*.key` is presented.
+/// Trusts the system's CAs, the user's extra ones, and each `*.crt` in the registry's `certs.d` directories. A `*.cert`
+/// there, with its `*.key`, is used as the client certificate.
 pub(super) fn config(access: &RegistryAccess, host: &str) -> Result<ClientConfig, ImageError> {
     let files = cert_files(access, host);
     let with_extension = |extension: &'static str| {
@@ -47,7 +47,7 @@ pub(super) fn config(access: &RegistryAccess, host: &str) -> Result<ClientConfig
     Ok(with_client_cert.unwrap_or_else(|| builder.with_no_client_auth()))
 }
 
-/// The files of other programs may be for root alone, and the registry may not need them.
+/// Docker's and Podman's files may be readable only by root, and the registry may not need them.
 fn ok_or_warn<T>(read: Result<T, ImageError>) -> Option<T> {
     read.inspect_err(|error| tracing::warn!("{error}; it is not used")).ok()
 }

@@ -1,4 +1,4 @@
-//! A small file from a web server, with the proxies and authorities that registries are reached with.
+//! Downloads a small file over HTTP, with the same proxy and CA settings as for registries.
 
 use std::io;
 use std::time::Duration;
@@ -16,7 +16,7 @@ const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(60);
 /// Downloads a file of at most `max_bytes`.
 ///
 /// # Errors
-/// When the server does not give all of it. The message has no login and no query of the URL.
+/// If the download fails or is too large. The message contains neither credentials nor the URL's query.
 pub async fn download_small_file(url: &str, max_bytes: u64) -> io::Result<Vec<u8>> {
     let url = Url::parse(url).map_err(io::Error::other)?;
     if !["http", "https"].contains(&url.scheme()) {

@@ -1,4 +1,4 @@
-//! Makes images of a few bytes.
+//! Builds tiny images for tests.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

@@ -1,4 +1,4 @@
-//! Images that unpack to much more than they are, and other input beyond the limits.
+//! Tests with decompression bombs, and other input beyond the limits.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Images on their way between registries, folders, and archives.
+//! Tests copying images between registries, directories, and archives.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Registries as labs and clouds have them, and the failures of Kubernetes' own.
+//! Tests with typical private and cloud registry setups, and with the failure modes of registry.k8s.io.
 
 use std::fs;
 use std::path::{Path, PathBuf};

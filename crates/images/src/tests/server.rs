@@ -1,4 +1,4 @@
-//! A registry that fails when it is told to.
+//! A fake registry with fault injection.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -1,4 +1,4 @@
-//! The suite of a release, from wherever it can come.
+//! Tests fetching a release's suite from each kind of source.
 
 use std::fs;
 use std::path::Path;

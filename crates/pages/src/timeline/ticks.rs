@@ -6,23 +6,24 @@ use maud::{Markup, html};
 
 use super::tenths_of_second;
 
-/// Seconds between two ticks.
+/// The possible intervals between ticks, in seconds.
 const TICK_INTERVALS_SECS: [u64; 19] = [
     1, 2, 5, 10, 30, 60, 120, 300, 600, 1_800, 3_600, 7_200, 21_600, 43_200, 86_400, 172_800,
     604_800, 1_209_600, 6_048_000,
 ];
 
-/// How many ticks fit on a narrow window, on a wide one or at the second scale, and at the third.
+/// The maximum number of ticks at each level of detail. Level 0 is for a narrow window, 1 for a wide window or 4× zoom,
+/// and 2 for 16× zoom.
 const MAX_TICKS: [u64; 3] = [6, 24, 96];
 
-/// The ticks up to `end` in seconds, each with its level: the first is always shown.
+/// The ticks up to `end`, as seconds and level. Level 0 is always shown.
 fn ticks(end: Duration) -> Vec<(u64, usize)> {
     let end = end.as_secs();
     let smallest_fitting_step = |max_ticks: u64| {
         TICK_INTERVALS_SECS.into_iter().find(|step| end / step < max_ticks).unwrap_or(end.max(1))
     };
     let coarse = smallest_fitting_step(MAX_TICKS[0]);
-    // A finer step has to meet all ticks of the coarser one.
+    // A finer step must divide the coarser one, so that their ticks align.
     let finer = |coarser: u64, max_ticks| {
         let mut steps =
             TICK_INTERVALS_SECS.into_iter().filter(|step| coarser.is_multiple_of(*step));

@@ -1,4 +1,4 @@
-//! The parts together on a page.
+//! Tests of complete pages built from the HTML components.
 #![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 mod browser;

@@ -1,4 +1,4 @@
-//! A page with all parts.
+//! A sample page that uses every component.
 
 use std::borrow::Cow;
 use std::time::Duration;

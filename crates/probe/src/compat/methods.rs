@@ -6,7 +6,7 @@ use crate::tracker::CheckTracker;
 use crate::tracker::Round;
 
 impl CheckTracker {
-    /// Takes the output of a round, which has ended this long after the one before it.
+    /// Records the output of a round, which ended `elapsed` after the previous one.
     pub fn heard(&mut self, round: Round, output: &str, elapsed: Duration) {
         self.record_round_output(round, output, elapsed)
     }

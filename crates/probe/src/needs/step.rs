@@ -1,4 +1,4 @@
-//! One step of a trial: a request, and what its answer has to be.
+//! One step in checking a cluster requirement: a request, and the expected response.
 
 use std::collections::BTreeMap;
 
@@ -8,15 +8,15 @@ use serde_json::Value;
 use super::Pattern;
 use crate::state::json_items;
 
-/// Stands for the status of an answer whose connection was closed before its end.
+/// The pseudo HTTP status of a response whose connection was closed early.
 pub const STATUS_TRUNCATED: u16 = 599;
 
-/// A request with its right answer. Its texts may have variables, such as `$NS`.
+/// A request with its expected response. Its strings may contain variables, such as `$NS`.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Step {
-    /// A method and a path. A path such as `apps/v1/~/deployments` is in the namespace of the trial. If the path ends in
-    /// `watch=true`, the first event is the answer.
+    /// The HTTP method and path. In a path such as `apps/v1/~/deployments`, `~` is the check's namespace. If the path
+    /// ends in `watch=true`, the first event is the response.
     ask: String,
     /// The body of the request.
     with: Value,
@@ -24,55 +24,56 @@ pub struct Step {
     headers: BTreeMap<String, String>,
     /// A script for `sh`, in place of a request.
     run: String,
-    /// The pod that runs the script, if it is not the usual one of the node.
+    /// The pod that runs the script; `None` for the node's default pod.
     pod: Option<String>,
-    /// The status of the right answer, if that is no success.
+    /// The expected HTTP status, if it is not 2xx.
     status: Option<u16>,
-    /// A JSON pointer to the part of the answer that is judged. That part has to be there.
+    /// A JSON pointer to the part of the response that is checked. That part must exist.
     at: String,
-    /// Finds something in the right answer.
+    /// A pattern that the response must match.
     like: Pattern,
-    /// Finds something in a wrong answer.
+    /// A pattern that the response must not match.
     unlike: Pattern,
-    /// Fields of the right answer, which may have more. Null stands for an absent field, and lists have no order.
+    /// Fields that the response must contain. Null stands for an absent field, and lists have no order.
     has: Value,
-    /// The variable that gets the judged part.
+    /// The variable in which to store the checked part.
     keep: Option<String>,
-    /// What a wrong answer means. `$GOT` is the answer.
+    /// The failure message. `$GOT` is the response.
     otherwise: Option<String>,
-    /// Whether the answer does not change by waiting. All trials share it then.
+    /// Whether a retry cannot change the response, so that all checks can share it.
     pub is_final: bool,
-    /// Whether a wrong answer never counts, because a healthy cluster may take any time, as for pulling an image.
+    /// Whether a wrong response never counts, because a healthy cluster may take any time, as for pulling an image.
     pub may_be_slow: bool,
-    /// Whether the step waits for a controller or kubelet whose queue specs can fill. It gets half as much time again.
+    /// Whether the step waits for a controller or kubelet, whose work queue may be backed up by running specs. Such a
+    /// step gets 50% more time.
     pub is_queued: bool,
-    /// Whether silence counts as a wrong answer, because that is how a firewall shows.
+    /// Whether a missing response counts as a failure, because that is the symptom of a firewall.
     pub must_answer: bool,
-    /// Whether an answer that breaks off counts as a wrong one.
+    /// Whether a truncated response counts as a failure.
     must_last: bool,
 }
 
-/// What a step asks of a cluster.
+/// The request that a step sends.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Request {
     /// A request to the API server.
     Api { method: String, path: String, headers: Vec<(String, String)>, body: String },
-    /// A script in a pod. Its output counts as an answer with status 200.
+    /// A script in a pod. Its output counts as a response with status 200.
     Exec { pod: String, script: String },
 }
 
-/// What an answer shows.
+/// The result of checking a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StepVerdict {
     /// The step has passed.
     Passed,
     /// The cluster does not do what the step expects, or not yet.
     Failed(String),
-    /// It has not for a while, but the cluster may be slow.
+    /// The step has been failing for a while, but the cluster may only be slow.
     Suspected(String),
     /// The cluster is busy.
     Unknown(String),
-    /// The user lacks a right, or the image a program, or the pod is gone.
+    /// The step cannot run: the user lacks a permission, the image lacks a tool, or the pod was deleted.
     Impossible(String),
 }
 
@@ -97,7 +98,7 @@ impl Variables {
     }
 }
 
-/// What every script can use. `url` puts an IPv6 address in brackets.
+/// Shell functions that every script can use. `url` puts an IPv6 address in brackets.
 const SHELL_FUNCTIONS: &str = r#"exec 2>&1
 get() { curl -gsS --noproxy '*' -m 4 "$@"; }
 url() { case $1 in *:*) echo "http://[$1]:$2/";; *) echo "http://$1:$2/";; esac; }
@@ -105,7 +106,7 @@ ask() { dig +short +search +tries=1 +time=3 "$@"; }
 "#;
 
 impl Step {
-    /// The request with these values.
+    /// Builds the step's request, with its variables substituted.
     #[must_use]
     pub fn request(&self, variables: &Variables) -> Request {
         let Some((method, path)) = self.ask.split_once(' ') else {
@@ -146,7 +147,7 @@ impl Step {
             .then(|| (variables.substitute(node), variables.substitute(name)))
     }
 
-    /// Judges an answer. The body of an error is its message.
+    /// Checks a response. For an error, `body` is its message.
     pub fn check_response(
         &self,
         status: u16,
@@ -162,10 +163,10 @@ impl Step {
             self.status.map_or((200..300).contains(&status), |expected| expected == status);
         match status {
             _ if is_expected => {}
-            // An earlier try, or another trial, has made the object.
+            // An earlier attempt, or another check, has created the object.
             409 if self.ask.starts_with("POST") => return StepVerdict::Passed,
             403 if body.contains("\" cannot ") => return StepVerdict::Impossible(body.to_owned()),
-            // Something has deleted the pod of the trial.
+            // The check's pod was deleted.
             404 if body.starts_with("pods \"") => return StepVerdict::Impossible(body.to_owned()),
             503 if body.contains("error trying to reach") => return fail(body.trim()),
             STATUS_TRUNCATED if self.must_last => return fail(body),
@@ -210,7 +211,7 @@ impl Step {
     }
 }
 
-/// Describes the first part of `expected` that `actual` lacks. `field` is the path of both in the answer.
+/// Describes the first part of `expected` that `actual` lacks. `field` is the path of both in the response.
 fn first_difference(
     field: &str,
     expected: &Value,

@@ -1,4 +1,4 @@
-//! What admission has changed, as the owners of fields show it.
+//! Tests of detecting admission changes from `managedFields`.
 
 use serde_json::{Value, json};
 

@@ -1,4 +1,4 @@
-//! The table of needs, and how its steps judge answers.
+//! Tests of the table of cluster requirements (needs), and of how its steps check responses.
 
 use std::collections::BTreeSet;
 use std::process::Command;

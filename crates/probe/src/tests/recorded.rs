@@ -1,5 +1,5 @@
-//! What probes have seen in real clusters of two nodes, each with one fault. The API server and DNS ran on east-1.
-//! Checks that passed are left out, unless they help to explain others.
+//! Diagnoses probe results recorded in real two-node clusters, each with one fault. The API server and DNS ran on
+//! east-1. Checks that passed are left out, unless they help to explain others.
 
 use crate::diagnose::{diagnose, doubts};
 use crate::fault::{Fault, Kind};

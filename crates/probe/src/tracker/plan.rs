@@ -1,4 +1,4 @@
-//! What the client on a node tries.
+//! Plans the network and DNS checks that the probe's client pod on a node runs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -15,7 +15,7 @@ const NEIGHBOR_DISTANCE: usize = 2;
 pub(super) struct Pods {
     /// The addresses of the server.
     pub(super) server: Vec<IpAddr>,
-    /// Whether their Service leads to them.
+    /// Whether the pods' Service has its endpoints.
     pub(super) has_endpoints: bool,
 }
 
@@ -24,7 +24,8 @@ pub(super) fn self_check(node: usize) -> Command {
     Command::tcp((Ipv4Addr::LOCALHOST, Role::Client.port()).into(), Role::Client.pod(node))
 }
 
-/// All checks that the client on the node `from` can make by now.
+/// All checks that the client on the node with index `from` can run now. Each [`Path`] names a check with its source
+/// and destination nodes.
 pub(super) fn runnable_checks(
     topology: &ProbeTopology,
     running: &BTreeMap<usize, Pods>,
@@ -65,7 +66,7 @@ pub(super) fn runnable_checks(
                     add(Check::Hairpin, name, pod, itself);
                 }
             }
-            // To the client's own neighbour, so that other nodes have to pass it on.
+            // Use the node port of the server on the client's node, so that other nodes have to forward the request.
             let port = service(from).filter(|service| same_family(&service.addresses).is_some());
             if let Some(socket) = same_family(&topology.nodes[to].addresses)
                 .zip(port.and_then(|service| service.node_port))
@@ -85,7 +86,7 @@ pub(super) fn runnable_checks(
     add(Check::Dns, "", api, Command::look_up("+search kubernetes.default", api));
     add(Check::DnsTcp, "", api, Command::look_up("+search +tcp kubernetes.default", api));
     add(Check::DnsDomain, "", api, Command::look_up(&name, api));
-    // Not before the endpoints are there: DNS servers remember for a while that a name is unknown.
+    // Wait for the endpoints first, because DNS servers cache negative answers.
     for address in service(from).iter().flat_map(|service| &service.addresses) {
         let question = format!("+search {}", Service::name(from));
         add(Check::DnsNew, "", *address, Command::look_up(&question, *address));

@@ -44,7 +44,8 @@ pub fn add(target: &mut Target, summary: &SpecSummary) {
     }
 }
 
-/// Adds what follows from a report that has been read to its end.
+/// Completes a target after its report has been read. A report lists the synthetic "suite process" node only if a
+/// process failed, so a missing node is added as passed.
 pub fn conclude(target: &mut Target) {
     let process = process_node_name();
     if !target.specs.is_empty() && !target.specs.contains_key(&process) {
@@ -52,12 +53,12 @@ pub fn conclude(target: &mut Target) {
     }
 }
 
-/// The suite node for suite processes. A report has it only if one of them failed, so otherwise it has passed.
+/// The name of the suite node that stands for the suite processes. A report lists it only if one of them failed.
 fn process_node_name() -> String {
     format!("[ReportAfterSuite] {SUITE_PROCESS}")
 }
 
-/// Adds what a report says, as far as it can be read.
+/// Adds a report's results to `content`, as far as they can be read.
 pub(crate) fn collect_results(
     report: impl Read,
     content: &mut FileResults,
@@ -71,7 +72,7 @@ pub(crate) fn collect_results(
     result.and_then(|()| add_suites(content, &suites))
 }
 
-/// Adds what a report says, and shows each spec to an observer.
+/// Adds a report's results to `content`, and also passes each spec to `observer`.
 pub(crate) fn collect_results_observed(
     report: impl Read,
     content: &mut FileResults,

@@ -17,10 +17,10 @@ use crate::limits::{MAX_EVENT_LINE_BYTES, MAX_TOTAL_CASE_BYTES};
 use crate::outcome::Outcome;
 use crate::time;
 
-/// The test that stands for a package that fails without a failed test, for example because it does not compile.
+/// The test name under which a package's failure is reported if no test failed, for example after a compile error.
 const PACKAGE_FAILURE_TEST: &str = "TestMain";
 
-/// What an open test or package needs besides its texts, in bytes.
+/// The memory that a running test or package needs, apart from its strings.
 const ENTRY_OVERHEAD_BYTES: usize = 256;
 
 #[derive(Debug, Default, Deserialize)]
@@ -38,37 +38,37 @@ struct Event {
     failed_build: String,
 }
 
-/// A package or a test that has begun.
+/// A package or test that has not finished yet.
 #[derive(Debug, Default)]
 struct RunningEntry {
-    /// The end of its output.
+    /// The tail of its output.
     output: String,
     /// Whether it waits for its turn to run in parallel.
     is_paused: bool,
     /// The tests of this package that have failed.
     failed: BTreeSet<String>,
-    /// Whether an event has said that it runs, so that another one has to say how it ended.
+    /// Whether its start event was seen, so that an end event must follow.
     has_started: bool,
 }
 
 struct Reader<'a> {
     content: &'a mut FileResults,
-    /// By package and test. A package itself has an empty test.
+    /// Keyed by package and test name. The package's own entry has an empty test name.
     running: BTreeMap<(String, String), RunningEntry>,
-    /// What the compiler has said, by import path.
+    /// Compiler output, by import path.
     builds: BTreeMap<String, RunningEntry>,
-    /// The bytes of all of them.
+    /// The approximate memory use of `running` and `builds`.
     bytes: usize,
     line: u64,
 }
 
-/// Whether a line is meant to be an event.
+/// Whether a line looks like an event, even if it is malformed.
 pub(super) fn is_event(line: &str) -> bool {
     line.contains("\"Action\":")
         && ["\"Package\":", "\"Test\":", "\"ImportPath\":"].iter().any(|key| line.contains(key))
 }
 
-/// Adds what a file says, as far as it can be read.
+/// Adds a file's results to `content`, as far as they can be read.
 pub(crate) fn read(
     mut input: impl BufRead,
     path: &Path,
@@ -92,7 +92,7 @@ pub(crate) fn read(
             _ if is_event(&text) || text.starts_with("{\"Time") => {
                 return Err(FileError::Event { line: reader.line });
             }
-            // Before Go 1.24, this is no event.
+            // Before Go 1.24, build failures are plain text instead of events.
             _ if matches!(words()[..], ["FAIL", _, "[build" | "[setup", "failed]"]) => {
                 reader.add_test(words()[1], PACKAGE_FAILURE_TEST, failed_outcome(&text), None)?;
             }
@@ -134,7 +134,7 @@ impl Reader<'_> {
         let key = (event.package, event.test);
         match event.action.as_str() {
             "start" | "run" | "cont" | "pause" => {
-                // `go tool test2json` names no package, and may not say that it has ended.
+                // `go tool test2json` names no package, and may emit no end event for it.
                 self.get_or_insert_running((key.0.clone(), String::new())).has_started |=
                     !key.0.is_empty();
                 let entry = self.get_or_insert_running(key);
@@ -167,7 +167,7 @@ impl Reader<'_> {
                 let is_ignored_pass = outcome == Outcome::Passed && failed.contains(&key.1);
                 failed.extend((event.action == "fail").then(|| key.1.clone()));
                 if let Some(at) = output.find("panic: ").filter(|_| event.action == "fail") {
-                    // Go prints the panic of a subtest after its end, as output of the test at the top.
+                    // Go prints a subtest's panic after the subtest's end, as output of the top-level test.
                     let name = cases::test_from_case(&key.0, &key.1, Outcome::Passed).name;
                     self.content.fill_missing_messages(&format!("{name}/"), output[at..].trim());
                 }
@@ -201,7 +201,7 @@ impl Reader<'_> {
         })
     }
 
-    /// The open tests of a package whose names have this beginning.
+    /// The running tests of a package whose names start with `prefix`.
     fn running_with_prefix(&self, package: &str, prefix: &str) -> Vec<(String, String)> {
         let keys =
             self.running.range((package.to_owned(), prefix.to_owned())..).map(|(key, _)| key);
@@ -216,7 +216,7 @@ impl Reader<'_> {
         entry
     }
 
-    /// A package has ended. A panic or a timeout leaves the tests that were running without an end of their own.
+    /// Handles the end of a package. After a panic or a timeout, the running tests get no end events of their own.
     fn end_package(
         &mut self,
         package: &str,
@@ -256,7 +256,7 @@ impl Reader<'_> {
     ) -> Result<(), FileError> {
         let mut test = cases::test_from_case(package, name, outcome);
         (test.took, test.line) = (took, Some(self.line));
-        // The package is in the name, and gotestsum appends its retries to the file.
+        // All tests share one retry scope: the package is in the name, and gotestsum appends its retries to the file.
         self.content.add(test, Some(0))
     }
 }
@@ -264,8 +264,8 @@ impl Reader<'_> {
 // === impl RunningEntry ===
 
 impl RunningEntry {
-    /// Adds output, and gives by how many bytes that has grown. What went wrong comes last, but a panic says it before
-    /// its stacks.
+    /// Appends output, and returns the change in length. On overflow it keeps the tail, where the error usually is, or
+    /// the start of a panic, whose message precedes its stack traces.
     fn append_output(&mut self, text: &str) -> isize {
         let before = self.output.len();
         if before + text.len() > MAX_FAILURE_TEXT_BYTES {

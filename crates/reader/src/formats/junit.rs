@@ -18,7 +18,7 @@ use crate::model::Role;
 use crate::outcome::Outcome;
 use crate::time;
 
-/// The names that Jest, Vitest, and Mocha give their files. They write one case for each test, and titles may repeat.
+/// The root suite names of Jest, Vitest, and Mocha. They write one case per test, so a repeated title is not a retry.
 const SUITES_WITHOUT_RETRIES: [&str; 3] = ["jest tests", "vitest tests", "Mocha Tests"];
 
 /// How many filters of the suites in a file are kept.
@@ -28,11 +28,12 @@ const MAX_FILTERS: usize = 16;
 #[derive(Debug, Default)]
 struct Suite {
     name: String,
-    /// The number of each of its classes in the file. Only within one, a pass can be a retry.
+    /// Maps each class to its retry scope, a number that is unique within the file. Cases with the same name and scope
+    /// count as attempts of one test.
     scope_by_class: BTreeMap<String, usize>,
-    /// Whether its header counts failures.
+    /// Whether its header reports any failures or errors.
     declares_failures: bool,
-    /// How many failures the file had before it.
+    /// The number of failures in the file before this suite.
     failures_before: usize,
     /// Ginkgo's `SuiteSucceeded`. Ginkgo writes one case for each spec, so two with the same name are two specs.
     succeeded: Option<bool>,
@@ -42,7 +43,7 @@ struct Suite {
     fails_fast: bool,
 }
 
-/// What the attributes and elements of a case say.
+/// The parsed attributes and child elements of a `<testcase>`.
 #[derive(Debug, Default)]
 struct Case {
     /// How it failed, and the `message`.
@@ -51,7 +52,7 @@ struct Case {
     skipped: Option<String>,
     /// How many attempts failed before the last one.
     retries: u32,
-    /// What is not understood.
+    /// A description of an unrecognised status or element.
     unknown: Option<String>,
     texts: FailedCaseText,
 }
@@ -64,11 +65,11 @@ struct Reader<'a, R> {
     last_scope: usize,
     /// Failed attempts so far.
     failures: usize,
-    /// Whether there is a warning about a time, and about a case. One of each is enough for a file.
+    /// Whether this file already has a warning about (a timestamp, a case). Each kind is reported once per file.
     warned: (bool, bool),
 }
 
-/// Adds what a file says, as far as it can be read.
+/// Adds a file's results to `content`, as far as they can be read.
 pub(crate) fn read(
     input: impl Read,
     path: &Path,
@@ -157,7 +158,7 @@ impl<R: Read> Reader<'_, R> {
 
     fn end_suite(&mut self) {
         let Some(suite) = self.suites.pop() else { return };
-        // That it succeeded says nothing about the run: other files may be missing.
+        // A successful suite does not prove that the run passed, because other files may be missing.
         if suite.succeeded == Some(false) {
             self.content.merge_status(ReportedRunStatus::failed(&suite.reasons));
         } else if suite.declares_failures && self.failures == suite.failures_before {
@@ -170,7 +171,7 @@ impl<R: Read> Reader<'_, R> {
         let value = self.xml.attribute("value");
         match self.xml.attribute("name") {
             "FocusStrings" | "FocusFiles" | "LabelFilter" if !value.is_empty() => {
-                // Ginkgo joins patterns with commas, so they only tell one selection from another.
+                // Ginkgo joins patterns with commas, so they cannot be split, and only serve to compare selections.
                 let others = &mut self.content.roster.filters.others;
                 if others.len() < MAX_FILTERS {
                     others.push(truncated(value));
@@ -214,7 +215,8 @@ impl<R: Read> Reader<'_, R> {
                 state,
                 message: message::from_failure(&name, &message, &case.texts.failure.text),
             },
-            // Ginkgo lists the specs that were not selected, too. Only one that skipped itself says why.
+            // Ginkgo also lists unselected specs as skipped. Only a spec that skipped itself has a reason in its
+            // message.
             (_, Some(skip_message), _)
                 if cases::is_ginkgo_case(&class, &name)
                     && !skip_message.starts_with("skipped - ") =>
@@ -241,7 +243,7 @@ impl<R: Read> Reader<'_, R> {
                 self.content.merge_status(ReportedRunStatus::Incomplete(Reason::NotUnderstood));
                 Outcome::Skipped
             }
-            // This is what pytest leaves of the test in which it was stopped.
+            // pytest writes a nameless case for the test during which it was stopped.
             _ if is_nameless => {
                 self.content.merge_status(ReportedRunStatus::Incomplete(Reason::CutOff));
                 return Ok(());
@@ -316,7 +318,7 @@ impl<R: Read> Reader<'_, R> {
 // === impl Case ===
 
 impl Case {
-    /// Takes an attribute in which Ginkgo, GoogleTest, CTest, and others say how a case ended.
+    /// Applies an attribute in which Ginkgo, GoogleTest, CTest, and others report how a case ended.
     fn apply_status(&mut self, attribute: &str, value: &str) {
         let state = match value.trim().to_ascii_lowercase().as_str() {
             "" | "run" | "completed" | "pass" | "passed" | "success" | "successful" | "ok" => {
@@ -338,7 +340,7 @@ impl Case {
     }
 }
 
-/// A duration. Surefire writes `1,234.5`; a comma alone could also stand for the point.
+/// Parses seconds. Surefire writes `1,234.5`. A comma without a point is rejected, because it could be a decimal comma.
 fn parse_seconds(text: &str) -> Option<Duration> {
     let seconds = match text.split_once('.') {
         Some((whole, part)) if whole.contains(',') => {

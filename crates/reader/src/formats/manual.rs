@@ -1,4 +1,4 @@
-//! Sonobuoy's own format of results: a tree of items in YAML, whose leaves are tests.
+//! Parses Sonobuoy's `manual` result format: a YAML tree of items, whose leaves are tests.
 
 use std::io::Read;
 
@@ -33,15 +33,15 @@ struct Details {
     system_out: Value,
 }
 
-/// What the leaves have besides outcomes.
+/// The kinds of leaf statuses that were seen, apart from test outcomes.
 #[derive(Default)]
 struct OtherStatuses {
-    /// A status of the plugin's own, such as `complete`.
+    /// A plugin-specific status, such as `complete`.
     has_custom: bool,
     has_unknown: bool,
 }
 
-/// Reads a file, and says whether it has statuses of its own. Such a file may be an inventory without any test.
+/// Reads a file, and returns whether it has plugin-specific statuses. Such a file may be an inventory without tests.
 pub(crate) fn read(input: impl Read, content: &mut FileResults) -> Result<bool, FileError> {
     let too_large = FileError::Limit { most: MAX_MANUAL_FILE_BYTES, what: "bytes" };
     let text =
@@ -53,10 +53,10 @@ pub(crate) fn read(input: impl Read, content: &mut FileResults) -> Result<bool, 
     let documents: Vec<Item> = serde_saphyr::from_str_multiple_with_options(&text, options)
         .map_err(|error| FileError::Yaml(error.to_string()))?;
     let mut other_statuses = OtherStatuses::default();
-    // An empty file is a result that is unknown.
+    // An empty file counts as one result with an unknown status.
     let count = documents.len().max(1);
     for mut root in documents.into_iter().chain([Item::default()]).take(count) {
-        // Its name is that of the plugin, unless it is the only test.
+        // The root's name is the plugin's, so drop it unless the root is the only test.
         root.name = root.name.filter(|_| root.items.iter().flatten().flatten().next().is_none());
         add_item(root, "", content, &mut other_statuses)?;
     }

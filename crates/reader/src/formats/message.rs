@@ -1,6 +1,6 @@
-//! What went wrong, from what a file has about a failure.
+//! Extracts a useful failure message from the `<failure>` element of a JUnit case.
 
-/// How Ginkgo begins a failure.
+/// The prefixes of Ginkgo's failure texts.
 const STATES: [&str; 5] =
     ["[FAILED] ", "[PANICKED] ", "[TIMEDOUT] ", "[INTERRUPTED] ", "[ABORTED] "];
 
@@ -18,11 +18,11 @@ const GENERIC_MESSAGES: [&str; 10] = [
     "exited with error code 1",
 ];
 
-/// How the lines begin with which `go test` frames the output of a test.
+/// The prefixes of the status lines that `go test` prints around a test's output.
 const GO_STATUS_PREFIXES: [&str; 7] =
     ["=== RUN ", "=== PAUSE ", "=== CONT ", "=== NAME ", "--- FAIL: ", "--- PASS: ", "--- SKIP: "];
 
-/// The message of a failed test with this name. If its `message` says nothing, it is taken from the text.
+/// The failure message of the test `name`. If the `message` attribute is generic, the element's text is used instead.
 pub(crate) fn from_failure(name: &str, message: &str, text: &str) -> String {
     let stripped = message.trim().trim_end_matches('.');
     let stripped = stripped.strip_prefix(name).unwrap_or(stripped).trim_start();
@@ -38,7 +38,7 @@ pub(crate) fn is_go_status_line(line: &str) -> bool {
     GO_STATUS_PREFIXES.iter().any(|prefix| line.trim_start().starts_with(prefix))
 }
 
-/// The message in the text of a `failure` element. A text that Ginkgo has not written is a message as a whole.
+/// Extracts the message from the text of a `<failure>`. Text that is not in Ginkgo's format is returned whole.
 #[must_use]
 pub fn message(text: &str) -> String {
     let text = text.trim();
@@ -48,7 +48,7 @@ pub fn message(text: &str) -> String {
     let mut lines = rest.split_inclusive('\n');
     let is_location = |line: &&str| line.starts_with("In [") && line.contains("] at: ");
     let message: String = lines.by_ref().take_while(|line| !is_location(line)).collect();
-    // What a panic has said follows its place, before the stack.
+    // The panic value comes after the location, and before the stack trace.
     match lines.collect::<String>().split_once("\nFull Stack Trace") {
         Some((panic_value, _)) if text.starts_with("[PANICKED]") => {
             format!("{}\n{}", message.trim_end(), panic_value.trim())

@@ -16,7 +16,7 @@ use crate::limits::MAX_BUILD_FILE_BYTES;
 use crate::model::{Run, TargetRun};
 use crate::time;
 
-/// The files that there are, each with its `timestamp`.
+/// The content and `timestamp` of each of the two files, if present.
 #[derive(Debug, Default)]
 pub(crate) struct BuildFiles {
     started: Option<(Vec<u8>, Value)>,
@@ -35,7 +35,7 @@ impl BuildFiles {
         Ok(())
     }
 
-    /// Adds what Prow's files say to a target and its run, and returns what they say about the target's end.
+    /// Copies the build's metadata to a target and its run, and returns the status that the build reports.
     pub(crate) fn apply_to(
         self,
         path: &Path,

@@ -1,4 +1,5 @@
-//! Makes a run of Multibeam's summary and reports, which may come from files or from a ledger.
+//! Builds a [`Run`] from Multibeam's `run.json` summary and Ginkgo reports, which may come from files or from the
+//! ledger (a run's on-disk event log).
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -28,7 +29,7 @@ pub fn tests(report: impl Read, path: &Path) -> Result<Vec<Test>, ReadError> {
     Ok(tests_with_roster(report, path)?.0)
 }
 
-/// Like [`tests`], with the specs that did not run.
+/// The tests in a Ginkgo JSON report, and its roster: the list of all specs, including those that did not run.
 ///
 /// # Errors
 /// As [`tests`].
@@ -39,7 +40,7 @@ pub fn tests_with_roster(report: impl Read, path: &Path) -> Result<(Vec<Test>, R
     Ok((merge_tests(Vec::new(), content.take_tests()), content.roster))
 }
 
-/// The run with this summary, and with these tests in each of its targets. They may come from a ledger.
+/// Builds a run from its summary, and from the tests of each target in the summary's order.
 pub fn run(
     summary: &RunJson,
     tests: impl IntoIterator<Item = Result<Vec<Test>, ReadError>>,
@@ -48,7 +49,7 @@ pub fn run(
     run_with_rosters(summary, read)
 }
 
-/// Like [`run`], with the specs that did not run.
+/// Builds a run from its summary, and from the tests and roster of each target in the summary's order.
 #[doc(hidden)]
 pub fn run_with_rosters(
     summary: &RunJson,
@@ -122,7 +123,7 @@ fn environment_facts(run: &RunJson, target: &TargetJson) -> BTreeMap<String, Str
     non_empty.map(|(key, value)| (key.to_owned(), value)).collect()
 }
 
-/// Each flag with its value in a line, except for the seed, which is another one in every run.
+/// One line per flag and its value. The seed is omitted, because it differs in every run.
 fn format_arguments(args: &[String]) -> String {
     let flags = args.chunk_by(|_, next| !next.starts_with('-')).map(|flag| flag.join(" "));
     let is_seed = |flag: &str| flag.trim_start_matches('-').starts_with("ginkgo.seed");

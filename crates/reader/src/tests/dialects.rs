@@ -1,4 +1,4 @@
-//! JUnit as tools write it, and how runs end.
+//! Tests for the JUnit dialects of different tools, and for the final status of runs.
 
 use super::{NOW, read, tests, tree};
 use crate::end::{End, Reason};

@@ -1,4 +1,4 @@
-//! Which files belong to which run.
+//! Tests for assigning the files in a directory tree to runs.
 
 use std::fs::File;
 use std::io::Write as _;

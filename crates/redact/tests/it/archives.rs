@@ -1,4 +1,4 @@
-//! Archives are passed on whole, or not at all.
+//! Tests that archives are either copied unchanged or omitted.
 
 use std::io::{Cursor, Write as _};
 

@@ -1,4 +1,4 @@
-//! JSON, YAML, and XML still parse, and keep their keys, names, states, and times.
+//! Tests that redacted JSON, YAML, and XML still parse, and keep their keys, names, states, and times.
 
 use multibeam_redact::Cleaner;
 use serde_json::{Value, json};

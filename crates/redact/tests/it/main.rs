@@ -1,4 +1,4 @@
-//! Secrets go, and everything else stays.
+//! Tests that redaction removes secrets and preserves everything else.
 
 mod archives;
 mod documents;

@@ -1,4 +1,4 @@
-//! Reports of Ginkgo change only in their free text.
+//! Tests that redaction changes only the free text of Ginkgo reports.
 
 use multibeam_redact::Cleaner;
 use serde_json::{Value, json};

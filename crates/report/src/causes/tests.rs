@@ -1,5 +1,5 @@
-//! Causes of real failures. Each file in `tests/faults` is from a run of Kubernetes' suite on a cluster with one
-//! planted fault. It has the beginnings of the titles that are true of that fault, and the evidence in short.
+//! Tests cause detection on real failures. Each file in `tests/faults` comes from a run of Kubernetes' suite on a
+//! cluster with one injected fault. It holds the prefixes of the correct cause titles, and abridged evidence.
 
 use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{Evidence, RequirementEvidence, Spec};

@@ -1,18 +1,19 @@
-//! Shares the bytes of a run's HTML page among its failures, so that the page stays small enough to open.
+//! Divides the size budget of the HTML report among its failures, so that the report stays small enough to open.
 
-/// Bytes of a page. Its frame and the last failure that gets details come on top, and it stays below 5 MB.
+/// The size budget of the report. The page layout and the last detailed failure may exceed the budget, but the report
+/// still stays below 5 MB.
 const MAX_REPORT_BYTES: usize = 4_700_000;
 
-/// Bytes for the details of all failures together, if the rest of the page leaves so many.
+/// The budget for all failure details together, if the rest of the report leaves that much.
 const MAX_DETAILS_BYTES: usize = 2 << 20;
 
 /// The fewest bytes that a failure with details gets. No log fits into less.
 const MIN_SHARE_BYTES: usize = 2 << 10;
 
-/// The first failures have their details however large the rest of the page is.
+/// Guarantees details for the first failures, however large the rest of the report is.
 const MIN_DETAILS_BYTES: usize = 32 * MIN_SHARE_BYTES;
 
-/// What is left for failures that are not written yet.
+/// The bytes available to failures that are not rendered yet.
 #[derive(Debug)]
 pub(super) struct Budget {
     remaining_bytes: usize,
@@ -20,7 +21,7 @@ pub(super) struct Budget {
 }
 
 impl Budget {
-    /// The budget for a number of `failures`, on a page whose other parts take `other_bytes` bytes.
+    /// The budget for a number of `failures`, in a report whose other sections take `other_bytes`.
     pub(super) fn new(failures: usize, other_bytes: usize) -> Self {
         let remaining_bytes = MAX_REPORT_BYTES
             .saturating_sub(other_bytes)
@@ -28,15 +29,14 @@ impl Budget {
         Self { remaining_bytes, remaining_failures: failures }
     }
 
-    /// The bytes that the next failure may take; `None` if there is only room for its name. If there is not enough
-    /// for all, the first ones get it.
+    /// The bytes that the next failure may use; `None` if only its name fits. Earlier failures have priority.
     pub(super) fn next_share(&mut self) -> Option<usize> {
         let share = self.remaining_bytes / self.remaining_failures.max(1);
         self.remaining_failures = self.remaining_failures.saturating_sub(1);
         self.has_capacity().then_some(share.max(MIN_SHARE_BYTES))
     }
 
-    /// Whether there is room for anything.
+    /// Whether the details of another failure fit.
     pub(super) fn has_capacity(&self) -> bool {
         self.remaining_bytes >= MIN_SHARE_BYTES
     }

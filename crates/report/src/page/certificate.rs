@@ -1,4 +1,4 @@
-//! The section of a run's page that says whether the results prove conformance.
+//! The section of the HTML report that says whether the results prove conformance.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,24 +12,23 @@ use crate::input::{Answer, Certificate, Problem, Run, Target};
 const RUN_NOT_ENDED_MESSAGE: &str = "Not yet. The run has not ended.";
 const UNDECIDABLE_MESSAGE: &str = "These results are not enough to decide.";
 
-/// How many mistakes of a kind are listed.
+/// How many violations of each rule are listed.
 const MAX_FINDINGS: usize = 100;
 
-/// The tag of conformance tests.
 const CONFORMANCE_TAG: &str = "[Conformance]";
 
-/// What a target proves.
+/// The certification status of a target.
 struct TargetCertification<'a> {
     name: &'a str,
     certificate: &'a Certificate,
-    /// `None` while it has not ended and nothing has failed.
+    /// `None` while the target is still running and nothing has failed.
     answer: Option<Answer>,
     problems: Vec<&'a Problem>,
-    /// Why a yes may not be enough.
+    /// Why passing results may still not be accepted.
     caveat: Option<String>,
 }
 
-/// Whether the reader of the page wants to know first if the run can be certified.
+/// Whether certification is the purpose of the run, so that this section precedes the failures.
 pub(super) fn is_certification_run(run: &Run) -> bool {
     let summary = &run.summary;
     let is_requested =
@@ -37,7 +36,7 @@ pub(super) fn is_certification_run(run: &Run) -> bool {
     is_requested || run.targets.iter().any(ran_most_required_tests)
 }
 
-/// Whether more than half of the required tests ran, or if it is not known how many that is, any.
+/// Whether more than half of the required tests ran. If their number is unknown, one test suffices.
 fn ran_most_required_tests(target: &Target) -> bool {
     let specs = target.reported.outcomes.specs.iter();
     let ran = specs
@@ -45,7 +44,7 @@ fn ran_most_required_tests(target: &Target) -> bool {
     target.certificate.as_ref().is_some_and(|certificate| ran.count() * 2 > certificate.required)
 }
 
-/// The section on conformance for a run that was not made for a certificate.
+/// A short form of the section, for a run that is not meant for certification.
 pub(super) fn short_section(run: &Run, links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return section(run, &[], links);
@@ -62,6 +61,7 @@ pub(super) fn short_section(run: &Run, links: &Links<'_>) -> Markup {
     }
 }
 
+/// Renders the full section. `lists` names, for each target, the source of its list of required tests.
 pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup {
     if run.targets.iter().all(|target| target.certificate.is_none()) {
         return html! { (unverified_answer(run)) (recorded_obstacles_and_notes(run)) };
@@ -119,7 +119,7 @@ pub(super) fn section(run: &Run, lists: &[String], links: &Links<'_>) -> Markup 
     }
 }
 
-/// The files of a target that has not ended have its waiting specs as skipped. Only its failures are final.
+/// An unfinished target's files list its waiting specs as skipped, so only its failures are final.
 fn target_certification<'a>(
     summary: &'a TargetJson,
     target: &Target,
@@ -161,7 +161,7 @@ fn unverified_answer(run: &Run) -> Markup {
     }
 }
 
-/// What a target proves in which no conformance test ran.
+/// The result for a target in which no conformance test ran.
 fn empty_certificate() -> Certificate {
     Certificate {
         answer: Answer::No,
@@ -173,7 +173,7 @@ fn empty_certificate() -> Certificate {
     }
 }
 
-/// The answer for the whole run.
+/// The state and headline for the whole run.
 fn overall_answer(run: &Run, targets: &[TargetCertification<'_>]) -> (State, String) {
     let targets_with = |answer: Option<Answer>| -> Vec<String> {
         let matching = targets.iter().filter(|target| target.answer == answer);
@@ -228,7 +228,7 @@ fn answer_badge(answer: Option<Answer>) -> Markup {
     }
 }
 
-/// Only the first problem of a target is open. The others mostly follow from it.
+/// Renders a violated rule. Only a target's first problem is expanded, because the others mostly follow from it.
 fn render_problem(
     target: Option<&str>,
     problem: &Problem,
@@ -256,17 +256,17 @@ fn render_problem(
     }
 }
 
-/// A finding, with a link if it is the name of something that failed.
+/// A finding, linked to its details if it names a failed spec.
 fn linked_finding(finding: &str, links: &Links<'_>) -> Markup {
     match links.get(finding) {
         Some(link) => html! { a href=(link) { (visible(finding)) } },
-        // The name of a test stays as it is.
+        // Backticks in a test name are not markup.
         None if finding.contains(CONFORMANCE_TAG) => html! { (visible(finding)) },
         None => render_message(finding),
     }
 }
 
-/// What the run itself says.
+/// The obstacles to certification and the notes for reviewers that `run.json` records.
 fn recorded_obstacles_and_notes(run: &Run) -> Markup {
     let summary = &run.summary;
     let reasons = &summary.for_certificate().not_certifiable;

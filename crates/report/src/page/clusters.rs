@@ -1,10 +1,10 @@
-//! The section of a run's page with what each cluster has contributed.
+//! The section of the HTML report that breaks down results by cluster.
 
 use multibeam_pages::{Column, Markup, html, table, visible};
 
 use crate::clusters::ClusterBreakdown;
 
-/// The clusters on which failures or skips concentrate.
+/// Points out the clusters on which failures concentrate.
 pub(super) fn concentrated_failures(targets: &[ClusterBreakdown]) -> Markup {
     html! {
         @for target in targets {

@@ -1,4 +1,4 @@
-//! The section of a run's page that lists what failed, by cause.
+//! The section of the HTML report that lists failures, grouped by cause.
 
 mod details;
 mod evidence;
@@ -19,22 +19,22 @@ use crate::input::Run;
 use crate::moments::find_outages;
 use crate::timeline::sessions;
 
-/// How many causes have a card of their own. More of them are not a help.
+/// How many causes get their own card. The rest share one.
 const MAX_CAUSES: usize = 100;
 
-/// How many known causes are named at the top of the page.
+/// How many known causes are listed at the top of the report.
 const MAX_HEADLINE_CAUSES: usize = 10;
 
-/// How many tests are named that needed several attempts.
+/// How many flaky tests are listed.
 const MAX_FLAKY_TESTS: usize = 100;
 
-/// With no more failures than this, the details of each are open.
+/// With at most this many failures, their details are expanded.
 const MAX_EXPANDED_FAILURES: usize = 2;
 
-/// About so many bytes of markup are around the name of a failure.
+/// Approximate size of the markup around a failure's name.
 const NAME_MARKUP_BYTES: usize = 120;
 
-/// `other_bytes` is the size of the other sections in bytes.
+/// Renders the section. `other_bytes` is the size of the report's other sections.
 pub(super) fn section(
     run: &Run,
     summary: &Summary<'_>,
@@ -109,7 +109,7 @@ pub(super) fn section(
     }
 }
 
-/// The known causes, each with a link to its failures. They come first among the causes.
+/// Lists the known causes, each linked to its failures. Relies on known causes being sorted first.
 pub(super) fn known_cause_links(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     let known_causes = Vec::from_iter(
         causes.iter().take_while(|cause| cause.known.is_some()).take(MAX_HEADLINE_CAUSES).zip(1..),
@@ -140,7 +140,7 @@ fn flaky_tests(run: &Run) -> Markup {
     }
 }
 
-/// The causes in one sentence for each kind.
+/// Summarizes the number of failures of each kind.
 fn overview(summary: &Summary<'_>, causes: &[Cause<'_>]) -> Markup {
     let count_of_kind = |kind| {
         causes
@@ -189,7 +189,7 @@ fn kind_state(kind: Kind) -> State {
     }
 }
 
-/// Moments at which nearly everything failed on a cluster, and not for a single reason.
+/// Lists suspected outages: periods in which nearly every spec on a cluster failed, with at least two causes.
 fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
     let mut lines = Vec::new();
     for (index, target) in run.targets.iter().enumerate() {
@@ -230,7 +230,7 @@ fn outages(run: &Run, causes: &[Cause<'_>]) -> Markup {
     }
 }
 
-/// The cause in a line.
+/// A one-line heading for a cause.
 fn heading(summary: &Summary<'_>, cause: &Cause<'_>) -> String {
     let member_count = cause.members.len();
     let title = match (cause.kind, &cause.known) {
@@ -251,13 +251,13 @@ fn heading(summary: &Summary<'_>, cause: &Cause<'_>) -> String {
     if member_count == 1 { title } else { format!("{title} ({member_count} times)") }
 }
 
-/// The first line that says something. Gomega begins with a line that only says `Expected`.
+/// The first informative line of a message. Gomega's messages start with a line that only says `Expected`.
 fn first_line(message: &str) -> String {
     let mut lines = message.lines().map(str::trim).filter(|line| !line.is_empty());
     let first = lines.next().unwrap_or_default();
     let line = match first {
         "Expected" | "Unexpected error:" => format!("{first} {}", lines.next().unwrap_or_default()),
-        // Ginkgo says the same for every panic. Its value follows.
+        // Ginkgo uses this line for every panic. The panic value follows.
         "Test Panicked" => {
             lines.next().map_or(first.to_owned(), |value| format!("{first}: {value}"))
         }
@@ -273,7 +273,7 @@ fn first_line(message: &str) -> String {
     }
 }
 
-/// What all failures of a cause have in common. `message` is one that stands for all.
+/// Describes what all failures of a cause have in common. `message` is a representative example.
 fn describe_cause(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup {
     let targets: BTreeSet<usize> = cause
         .members
@@ -307,7 +307,7 @@ fn describe_cause(run: &Run, cause: &Cause<'_>, message: Option<&str>) -> Markup
     }
 }
 
-/// How each failure compares with other targets and earlier runs, by each of its names.
+/// Indexes the comparison with other targets and earlier runs by every name of each failing spec.
 fn comparisons_by_name(comparison: Option<&Comparison>) -> BTreeMap<&str, (&Group, &FailingSpec)> {
     let mut index = BTreeMap::new();
     for group in comparison.iter().flat_map(|compared| &compared.groups) {

@@ -1,4 +1,4 @@
-//! Numbers and times in words.
+//! Formats messages, times, and durations for the HTML report.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use multibeam_pages::{Markup, html, short_duration, visible};
 
 pub(super) use multibeam_text::{count, list};
 
-/// A sentence of this program, with what it has between backticks as code.
+/// Renders one of Multibeam's own messages, with text between backticks as code.
 pub(super) fn render_message(text: &str) -> Markup {
     let is_paired = text.matches('`').count().is_multiple_of(2);
     html! {
@@ -17,24 +17,24 @@ pub(super) fn render_message(text: &str) -> Markup {
     }
 }
 
-/// `21:03:12`, in UTC. The page says so once.
+/// Formats a time as `21:03:12`, in UTC. Callers state the time zone.
 pub(super) fn format_time(nanos: i64) -> String {
     let text = GoTime::from_unix_nanos(nanos).junit();
     text.split_once('T').map_or_else(String::new, |(_, time)| time.to_owned())
 }
 
-/// `2026-12-24 21:03:12 UTC`.
+/// Formats a time as `2026-12-24 21:03:12 UTC`.
 pub(super) fn format_date_time(time: &GoTime) -> String {
     let nanos = multibeam_results::run_json::timestamp(time).0;
     format!("{} UTC", GoTime::from_unix_nanos(nanos).junit().replace('T', " "))
 }
 
-/// A number of nanoseconds as a duration. Clocks can go back, but nothing takes less than no time.
+/// Converts nanoseconds to a duration. Negative values, caused by a clock going back, become zero.
 pub(super) fn to_duration(nanos: i64) -> Duration {
     Duration::from_nanos(u64::try_from(nanos).unwrap_or_default())
 }
 
-/// `3m05s`; below ten seconds with a digit more, `0.4s`.
+/// Formats a duration as `3m05s`, or below ten seconds as `0.4s`.
 pub(crate) fn format_duration(nanos: i64) -> String {
     let time = to_duration(nanos);
     match time.as_secs() {

@@ -1,4 +1,5 @@
-//! What says nothing about the product: lost attempts, specs that were not run, and workers that were refused.
+//! The section of the HTML report on infrastructure problems: lost attempts, specs that were not run, and refused
+//! workers.
 
 use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;
@@ -28,7 +29,7 @@ pub(super) fn section(run: &Run, summary: &Summary<'_>) -> Markup {
 }
 
 fn target_losses(run: &Run, target: &TargetJson, summary: &TargetSummary) -> Markup {
-    // Until a target ends, its specs only wait.
+    // Until a target finishes, specs that have not run are still queued.
     let not_run = target.verdict.map_or(0, |_| summary.counts.not_run as usize);
     html! {
         @if not_run > 0 || summary.cause.is_some() {

@@ -1,4 +1,4 @@
-//! The section of a run's page with the specs that skipped themselves, and the filters that match nothing.
+//! The section of the HTML report that lists specs that skipped themselves, and filters that match nothing.
 
 use multibeam_compare::show::gaps::skipped_specs_html;
 use multibeam_pages::{Markup, html, visible};

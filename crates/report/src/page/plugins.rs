@@ -1,4 +1,4 @@
-//! The plugins of a run, and where their files are.
+//! The section of the HTML report that lists each plugin's results and the location of its files.
 
 use multibeam_pages::{Column, Markup, State, badge, html, table, visible};
 use multibeam_results::TargetJson;

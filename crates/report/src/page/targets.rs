@@ -1,4 +1,4 @@
-//! The section of a run's page with the targets in numbers, and what ran there.
+//! The section of the HTML report that lists each target's verdict, counts, labels, suite, and duration.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! The whole page, out of runs that are made here.
+//! Tests the complete HTML report, rendered from synthetic runs.
 
 use multibeam_compare::input::{Outcome, Target as Outcomes};
 use multibeam_ginkgo::report::GoTime;

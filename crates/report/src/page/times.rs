@@ -1,4 +1,4 @@
-//! The section of a run's page that shows when everything ran, and why it took so long.
+//! The timeline section of the HTML report: when everything ran, and what determined the run's duration.
 
 mod chart;
 mod plan;
@@ -15,22 +15,22 @@ use crate::input::Run;
 use crate::reading::{ExecutionOutcome, SpecExecution};
 use crate::timeline::{Phases, Session, critical_sessions, sessions};
 
-/// When nothing ran for longer than this, the next session gets a chart of its own: the run was resumed.
+/// An idle gap longer than this means that the run was resumed, and starts a new chart.
 const MAX_IDLE_GAP_NANOS: i64 = 600_000_000_000;
 
-/// How many specs are listed that decided how long the run took.
+/// How many specs the tables of the critical path and of late specs list.
 const MAX_LISTED_SPECS: usize = 10;
 
-/// A session and its target.
+/// A session (one Ginkgo run on one cluster) and its target.
 struct TargetSession<'a> {
     target: &'a TargetJson,
     session: Session<'a>,
-    /// Whether the end of a target waited for it.
+    /// Whether the session is on a target's critical path.
     is_critical: bool,
 }
 
 impl TargetSession<'_> {
-    /// Whether both are of the same target and cluster.
+    /// Whether both sessions belong to the same target and cluster.
     fn is_same_lane(&self, other: &Self) -> bool {
         self.target.name == other.target.name && self.session.cluster == other.session.cluster
     }
@@ -46,7 +46,7 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
             is_critical: false,
         }));
     }
-    // A session that ran no spec, because there was none left for it, only takes room.
+    // Omit sessions that had no spec left to run.
     entries.retain(|entry| {
         entry.session.lanes.iter().any(|lane| {
             !lane.lost.is_empty()
@@ -55,7 +55,7 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
                 })
         })
     });
-    // Of a session that was lost with all its reports, no time may be known.
+    // A session that was lost with all its reports may have no timestamps.
     entries.retain(|entry| entry.session.to > 0);
     if entries.is_empty() {
         return chart::uncharted_disruptions(run, &[]);
@@ -74,7 +74,7 @@ pub(super) fn section(run: &Run, links: &Links<'_>) -> Markup {
     }
 }
 
-/// A session whose times include those of its lost attempts.
+/// Extends a session's time span to cover its lost attempts.
 fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
     let lost = session.lanes.iter().flat_map(|lane| &lane.lost);
     for Loss { from, to } in lost.filter_map(|lost| run.timeline.lost_attempts.get(&lost.attempt)) {
@@ -84,7 +84,7 @@ fn with_losses<'a>(run: &Run, mut session: Session<'a>) -> Session<'a> {
     session
 }
 
-/// The name of something that ran, with a link if it failed.
+/// The name of a spec or suite node, linked to its details if it failed.
 fn linked_name(execution: &SpecExecution, links: &Links<'_>) -> Markup {
     match links.get(&*execution.name).filter(|_| execution.how == ExecutionOutcome::Failed) {
         Some(link) => html! { a href=(link) { (visible(&execution.name)) } },
@@ -92,7 +92,7 @@ fn linked_name(execution: &SpecExecution, links: &Links<'_>) -> Markup {
     }
 }
 
-/// The sessions between two long pauses.
+/// Splits the sessions at long idle gaps. Each part gets its own chart.
 fn split_at_idle_gaps<'a, 's>(entries: &'s [TargetSession<'a>]) -> Vec<Vec<&'s TargetSession<'a>>> {
     let mut by_start: Vec<&TargetSession<'_>> = entries.iter().collect();
     by_start.sort_by_key(|entry| entry.session.from);
@@ -109,14 +109,14 @@ fn split_at_idle_gaps<'a, 's>(entries: &'s [TargetSession<'a>]) -> Vec<Vec<&'s T
             None => parts.push((entry.session.to, BTreeSet::from([entry.session.from]))),
         }
     }
-    // Within a part, they stay in the order of the targets.
+    // Within a part, sessions stay in target order.
     let sessions_starting_at = |starts: &BTreeSet<i64>| {
         entries.iter().filter(|entry| starts.contains(&entry.session.from)).collect()
     };
     parts.iter().map(|(_, starts)| sessions_starting_at(starts)).collect()
 }
 
-/// The cluster, with its target unless both are called the same.
+/// The cluster's name, prefixed with the target's unless it already contains it.
 fn lane_name(entry: &TargetSession<'_>) -> String {
     let (target, cluster) = (entry.target.name.as_str(), &entry.session.cluster);
     if cluster.contains(target) { cluster.clone() } else { format!("{target}, {cluster}") }
@@ -155,7 +155,7 @@ fn phases_table(entries: &[TargetSession<'_>]) -> Markup {
     table("Time spent by cluster", &columns, &rows)
 }
 
-/// The longest specs that the end of each target waited for.
+/// The longest specs on the targets' critical paths.
 fn critical_path_table(entries: &[TargetSession<'_>], links: &Links<'_>) -> Markup {
     let critical_sessions = entries.iter().filter(|entry| entry.is_critical);
     let mut specs: Vec<(&TargetSession<'_>, &SpecExecution)> = critical_sessions

@@ -1,4 +1,4 @@
-//! Whether failures repeat, and which of them were known.
+//! The section of the HTML report on flaky specs and known failures.
 
 use multibeam_pages::{Column, Markup, html, table, visible};
 use multibeam_results::Conclusion;
@@ -7,15 +7,16 @@ use multibeam_text::shorten;
 
 use super::formatting::count;
 
-/// How many specs a table has.
+/// Maximum number of specs in a table.
 const MAX_ROWS: usize = 100;
 
 /// How many failures of a spec are listed.
 const MAX_LISTED_FAILURES: usize = 10;
 
-/// Most characters of a name or a reason.
+/// Maximum length of a name or a reason.
 const MAX_TEXT_CHARS: usize = 400;
 
+/// Renders the section from `conclusion`, the run's result after known failures and retries are taken into account.
 pub(super) fn section(conclusion: &Conclusion) -> Markup {
     let columns = [Column::Text("Finding"), Column::Text("Spec")];
     html! {

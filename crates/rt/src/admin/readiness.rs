@@ -1,4 +1,5 @@
-//! Whether a service is ready. Each part that it has to wait for has a latch.
+//! Tracks a service's readiness for `/ready`. Each component has a latch, which it holds while it is not ready, and
+//! releases when it is.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -16,20 +17,19 @@ pub struct Readiness {
     shared: Arc<Mutex<BTreeMap<&'static str, LatchState>>>,
 }
 
-/// One thing that a service waits for. It starts as not ready. Dropping it leaves the service not ready,
-/// because nobody is left to release it.
+/// The readiness of one component. It starts as not ready. Dropping it leaves the service permanently not ready.
 #[derive(Debug)]
 pub struct Latch {
     name: &'static str,
     readiness: Readiness,
 }
 
-/// Something that is not ready, and why.
+/// A component that is not ready, and why.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnreadyComponent {
-    /// The latch.
+    /// The name of the component's latch.
     pub name: &'static str,
-    /// Why, for people.
+    /// The human-readable reason.
     pub reason: Cow<'static, str>,
 }
 
@@ -45,7 +45,7 @@ type LatchState = Option<(Cow<'static, str>, Cause)>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Cause {
     Problem,
-    /// The service is healthy, and waits for others.
+    /// The service is healthy, and waits for other services.
     Waiting,
 }
 
@@ -56,8 +56,8 @@ impl Readiness {
         Self::default()
     }
 
-    /// Adds a latch. `name` appears on the page and as a label, so it must be one of a few fixed words, such
-    /// as `leader`.
+    /// Adds a latch. `name` appears in `/ready` and as a metric label, so it must be one of a few fixed words, such as
+    /// `leader`.
     #[must_use]
     pub fn latch(&self, name: &'static str) -> Latch {
         let before = self.lock().insert(name, Some(("starting".into(), Cause::Problem)));
@@ -65,7 +65,7 @@ impl Readiness {
         Latch { name, readiness: self.clone() }
     }
 
-    /// What is not ready, by name; empty when the service is ready.
+    /// The components that are not ready, by name; empty when the service is ready.
     #[must_use]
     pub fn unready(&self) -> Vec<UnreadyComponent> {
         let unready = |(&name, state): (&&'static str, &LatchState)| {
@@ -94,12 +94,12 @@ impl Readiness {
 }
 
 impl Latch {
-    /// Marks this part as ready.
+    /// Marks this component as ready.
     pub fn ready(&self) {
         self.readiness.set(self.name, None);
     }
 
-    /// Marks this part as not ready. `reason` is for people: `no leader`, `the disk is full`.
+    /// Marks this component as not ready. `reason` is human-readable, such as `no leader` or `the disk is full`.
     pub fn unready(&self, reason: impl Into<Cow<'static, str>>) {
         self.readiness.set(self.name, Some((reason.into(), Cause::Problem)));
     }

@@ -1,4 +1,4 @@
-//! The HTTP/1 server behind the pages.
+//! The HTTP/1 server for `/live`, `/ready`, and `/metrics`.
 
 use std::convert::Infallible;
 use std::net::TcpListener;
@@ -33,7 +33,7 @@ pub(super) struct AdminHandler {
     pub(super) metrics: Metrics,
 }
 
-/// Serves the pages until `stop` is ready, or its sender is gone.
+/// Serves until `stop` fires, or its sender is dropped.
 pub(super) async fn serve(
     listener: TcpListener,
     handler: AdminHandler,
@@ -76,7 +76,7 @@ async fn serve_client(stream: TcpStream, handler: AdminHandler, shutdown: Watche
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        // This also limits how long a connection may stay idle, so that nobody can occupy all of them.
+        // This also limits how long a connection may stay idle, so that idle clients cannot use up all connections.
         .header_read_timeout(limits::ADMIN_TIMEOUT)
         .max_buf_size(limits::ADMIN_REQUEST_BYTES)
         .serve_connection(TokioIo::new(stream), answer);

@@ -4,7 +4,7 @@ use crate::drain::ShutdownSignal;
 use crate::drain::Signals;
 
 impl Signals {
-    /// Returns at the next signal.
+    /// Waits for the next signal.
     pub async fn asked(&mut self) -> ShutdownSignal {
         self.recv().await
     }

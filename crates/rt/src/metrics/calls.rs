@@ -1,6 +1,6 @@
 //! Counts the calls to a gRPC server, in a layer around it.
 //!
-//! This is our own, because the layers of tower-http do not notice that a caller has gone before the end of its
+//! This is a custom layer, because those of tower-http do not notice a caller that disconnects before the end of its
 //! response, which counts as `CANCELLED` here.
 
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ pub struct CallMetrics {
     calls: Family<CallLabels, Counter>,
     latency: Family<MethodLabel, Histogram, fn() -> Histogram>,
     in_flight: Gauge,
-    /// The methods that a service has answered, so there cannot be more than exist.
+    /// The methods that a service has answered. Only these become labels, which bounds the cardinality.
     methods: Arc<Mutex<BTreeSet<String>>>,
 }
 
@@ -132,8 +132,8 @@ impl CallMetrics {
     }
 }
 
-/// A call in progress. It counts as finished when it is dropped: after its response, or because the caller
-/// has gone.
+/// A call in progress. It counts as finished when it is dropped: after its response, or because the caller has
+/// disconnected.
 #[derive(Debug)]
 struct Call {
     metrics: CallMetrics,

@@ -1,4 +1,4 @@
-//! What the kernel says about this process, read at each request.
+//! Standard process metrics, read from `/proc` at each scrape.
 
 use std::fmt;
 use std::fs;

@@ -1,5 +1,5 @@
-//! What OpenTelemetry's environment variables say about traces. They are often set for all programs of a
-//! host, so they never make a command fail: problems are only warnings.
+//! Reads OpenTelemetry's environment variables for traces. They are often set for a whole host, so they never make a
+//! command fail: problems are only warnings.
 
 /// Where traces go, according to the environment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -67,7 +67,7 @@ pub(super) enum ExporterError {
 
 /// The files for TLS that the variables name. The exporter does not read them itself.
 pub(super) struct TlsFiles {
-    /// The authorities that may have signed the collector's certificate.
+    /// The CAs that may have signed the collector's certificate.
     pub(super) authorities: Option<Vec<u8>>,
     /// Our own certificate and key.
     pub(super) identity: Option<(Vec<u8>, Vec<u8>)>,

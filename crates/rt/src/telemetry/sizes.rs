@@ -1,5 +1,5 @@
-//! Caps the sizes that OpenTelemetry's variables ask for. The SDK accepts any number and allocates its queue and its
-//! batch at once, so a huge one would abort the program.
+//! Caps the sizes that OpenTelemetry's variables ask for. The SDK accepts any number and preallocates its queue and its
+//! batch, so a huge number would abort the process.
 
 use opentelemetry_otlp::SpanExporter;
 use opentelemetry_sdk::trace::{
@@ -27,7 +27,8 @@ impl OversizedVariables {
         Self(names.filter(|name| variable(name).is_some_and(is_too_large)).collect())
     }
 
-    /// A provider that exports in batches, with the limit in place of these variables. The SDK reads all others.
+    /// Builds a batching provider that uses [`TRACE_ITEMS`] in place of each oversized variable. The SDK reads the
+    /// other variables itself.
     pub(super) fn provider(&self, exporter: SpanExporter) -> TracerProviderBuilder {
         let mut batches = BatchConfigBuilder::default();
         if self.0.contains(&QUEUE) {

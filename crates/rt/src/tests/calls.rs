@@ -1,4 +1,4 @@
-//! What the layer around a server counts.
+//! Tests the call metrics of a gRPC server.
 
 use multibeam_proto::aggregator::v1 as wire;
 use multibeam_proto::aggregator::v1::ledger_client::LedgerClient;

@@ -1,4 +1,4 @@
-//! What no peer can do to a server or client: hang, send too much, or disappear unnoticed.
+//! Tests the protection against peers that hang, send too much, or disappear.
 
 use std::net::SocketAddr;
 use std::pin::Pin;

@@ -1,4 +1,4 @@
-//! Certificates: who gets in, who does not, and what a mistake looks like.
+//! Tests mutual TLS: which clients are accepted, and how configuration errors are reported.
 
 use std::net::SocketAddr;
 use std::os::unix::fs::PermissionsExt;

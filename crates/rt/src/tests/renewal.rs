@@ -21,7 +21,7 @@ use crate::{limits, pki};
 
 const YEAR: Duration = Duration::from_secs(365 * 24 * 3600);
 
-/// Two authorities, and the directory whose files a party uses.
+/// Two CAs, and the directory with the files in use.
 struct CertificateDir {
     _dir: tempfile::TempDir,
     old: PathBuf,

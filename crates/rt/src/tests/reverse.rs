@@ -22,7 +22,7 @@ use crate::tests::echo::Echo;
 
 const GRACE: Duration = Duration::from_secs(60);
 
-/// The program that opens connections to a client, and serves them.
+/// A server that opens connections to a client, and serves them.
 struct ReverseServer {
     echo: Echo,
     tasks: TaskGroup,

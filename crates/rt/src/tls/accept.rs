@@ -1,4 +1,4 @@
-//! The server's side of connections.
+//! Accepts a gRPC server's TCP connections, with TLS handshakes and connection limits.
 
 use std::fmt;
 use std::future::Future;
@@ -41,9 +41,8 @@ pub struct Incoming {
     pause: Option<Pin<Box<Sleep>>>,
 }
 
-/// Closes the remaining connections of a server when it is dropped. The server's task holds it. The library
-/// serves connections in tasks of their own, so without this they would survive when the server's task is
-/// aborted.
+/// Closes the remaining connections of a server when it is dropped. The server's task holds it. tonic serves
+/// connections in separate tasks, which would otherwise survive when the server's task is aborted.
 #[derive(Debug)]
 pub struct ConnectionCloser(watch::Sender<bool>);
 
@@ -68,8 +67,7 @@ impl fmt::Debug for Connection {
     }
 }
 
-/// Whether the peer would still be accepted. This is checked with every read. A server asks silent peers for
-/// a sign of life, so there is always a read soon.
+/// Rechecks the peer's certificate on the first read after a renewal. Keep-alive pings ensure that a read comes soon.
 #[derive(Debug)]
 struct TrustCheck {
     credentials: Credentials,
@@ -79,7 +77,7 @@ struct TrustCheck {
 /// Where a connection comes from. [`crate::access`] turns it into a [`crate::access::Peer`].
 #[derive(Clone, Debug)]
 pub struct ConnectInfo {
-    /// The other end, unless it has already gone.
+    /// The peer's address, unless it has already disconnected.
     pub remote: Option<SocketAddr>,
     /// The certificates that the handshake has accepted; `None` in plain text.
     pub certificates: Option<Arc<Vec<CertificateDer<'static>>>>,
@@ -92,7 +90,7 @@ struct ConnectionCounter {
     on_close: AtomicWaker,
 }
 
-/// One open connection.
+/// Counts as one open connection until it is dropped.
 #[derive(Debug)]
 struct ConnectionSlot(Arc<ConnectionCounter>);
 
@@ -124,8 +122,8 @@ impl Incoming {
         }
     }
 
-    /// Closes these connections when it is dropped; for the task that serves them. Without it, they continue
-    /// until they end by themselves.
+    /// Takes the guard that closes all these connections when it is dropped, for the task that serves them. If it is
+    /// not taken, dropping this stream closes them.
     ///
     /// # Panics
     /// If it was taken before.
@@ -206,7 +204,7 @@ async fn handshake(
 ) -> io::Result<Connection> {
     stream.set_nodelay(true)?;
     let remote = stream.peer_addr().ok();
-    // Read before the certificates, so that a change in between is noticed.
+    // Read the counter before the certificates, so that a renewal in between is noticed.
     let renewals = credentials.renewals();
     // Read again for each connection, because the files may have changed.
     let acceptor = TlsAcceptor::from(Arc::clone(&credentials.current_configs().server));
@@ -224,7 +222,7 @@ async fn handshake(
 }
 
 async fn wait_for_close(mut close_requested: watch::Receiver<bool>) {
-    // An error means that nobody can close the connection any more.
+    // An error means that the sender was dropped, so no close request can come.
     if close_requested.wait_for(|close_requested| *close_requested).await.is_err() {
         std::future::pending().await
     }
@@ -252,7 +250,7 @@ impl Connection {
         })
     }
 
-    /// Returns an error if the connection has to end although both sides could continue.
+    /// Fails if the server has shut down, or the peer's certificate is no longer trusted.
     fn check(&mut self, cx: &mut Context<'_>) -> io::Result<()> {
         if self.close_requested.as_mut().poll(cx).is_ready() {
             // A finished future must not be polled again.

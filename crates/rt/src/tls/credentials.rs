@@ -23,7 +23,7 @@ use crate::identity::Identity;
 use crate::tasks::Spawner;
 use crate::{clock, limits};
 
-/// What a service or user needs for mutual TLS, read and checked. Cheap to clone; all clones share their
+/// The validated certificates and key of a service or user, for mutual TLS. Cheap to clone; all clones share their
 /// state.
 ///
 /// New connections use what the files contain, with a delay of at most [`limits::CERTIFICATE_INTERVAL`].
@@ -35,7 +35,7 @@ pub struct Credentials(Arc<CredentialsInner>);
 struct CredentialsInner {
     files: PemFiles,
     identity: Identity,
-    /// How often new files came into use. Every connection reads this, so it needs no lock.
+    /// How many times the files were reloaded. Atomic, because every connection reads it.
     renewals: AtomicU64,
     state: Mutex<State>,
 }
@@ -45,11 +45,11 @@ struct State {
     /// When the files were last checked, on [`clock::now_us`].
     checked_us: u64,
     errors: u64,
-    /// What was wrong the last time. The same problem is not logged or counted again.
+    /// The last reload error. The same error is not logged or counted again.
     last_error: Option<String>,
 }
 
-/// Makes the cryptography of this program the default for all libraries in it.
+/// Installs aws-lc as the process-wide default crypto provider for rustls.
 pub(crate) fn install_crypto_provider() {
     // Two libraries in one binary may bring two providers, so this says which one to use. It fails if a
     // provider is already installed, which is just as good.
@@ -88,7 +88,7 @@ impl Credentials {
         self.lock().current.not_after
     }
 
-    /// How often new files came into use.
+    /// How many times changed files were loaded.
     #[must_use]
     pub fn renewals(&self) -> u64 {
         self.0.renewals.load(Ordering::Acquire)
@@ -125,7 +125,7 @@ impl Credentials {
         spawner.spawn_until_drain("certificates", async move { this.refresh_forever().await });
     }
 
-    /// Keeps `latch` ready while the certificate in use has not expired. `now` gives the time of day.
+    /// Keeps the readiness `latch` ready until the certificate in use expires. `now` returns the wall-clock time.
     ///
     /// # Panics
     /// Outside of a tokio runtime.

@@ -1,4 +1,4 @@
-//! The client's side of connections.
+//! Opens gRPC client channels over mutual TLS.
 
 use std::io;
 use std::sync::Arc;
@@ -20,8 +20,8 @@ pub(super) fn channel(uri: Uri, host: &str, credentials: Credentials) -> Option<
     let mut tcp = HttpConnector::new();
     tcp.enforce_http(false);
     tcp.set_nodelay(true);
-    // The names' addresses share this time, so that one that does not answer leaves some for the others. The
-    // endpoint's own limit includes TLS.
+    // All resolved addresses share this timeout, so that an unresponsive one leaves time for the others. The endpoint's
+    // own limit includes TLS.
     tcp.set_connect_timeout(Some(limits::CONNECT_TIMEOUT));
     channel_over(uri, host, credentials, move |address| {
         let connecting = tcp.clone().oneshot(address);
@@ -34,7 +34,7 @@ impl Credentials {
     /// TCP.
     ///
     /// # Panics
-    /// A channel does if `host` is no DNS name.
+    /// The returned function panics if `host` is not a DNS name.
     #[doc(hidden)]
     pub fn dial_through<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
         self,
@@ -58,7 +58,7 @@ fn channel_over<S: Io, F: Future<Output = io::Result<S>> + Send + 'static>(
 ) -> Option<Channel> {
     let bare = host.trim_start_matches('[').trim_end_matches(']');
     let name = ServerName::try_from(bare.to_owned()).ok()?;
-    // The library refuses an `https` address if it does not do the TLS itself. Requests still have it.
+    // tonic refuses an `https` address if it does not do the TLS itself. Requests keep the `https` origin.
     let mut parts = uri.clone().into_parts();
     parts.scheme = Some(http::uri::Scheme::HTTP);
     let address = Uri::from_parts(parts).ok()?;

@@ -1,4 +1,4 @@
-//! Reads the files of a service or user, checks that they fit together, and makes TLS settings from them.
+//! Reads a CA certificate, a certificate chain, and a key, checks that they match, and builds the rustls configs.
 
 use std::fs::File;
 use std::path::Path;
@@ -27,9 +27,8 @@ pub(super) struct PemContents {
     key: Vec<u8>,
 }
 
-/// The TLS settings made from the certificate and key files. Both are replaced as a whole, not through resolvers inside
-/// of them. That way the sessions that a config remembers disappear with it, and nobody can resume a session that began
-/// with a certificate of an authority that is no longer trusted.
+/// The server and client configs built from the PEM files. On renewal they are replaced as a whole, not updated through
+/// resolvers. That drops their session caches, so that no session can be resumed whose CA is no longer trusted.
 pub(super) struct TlsConfigs {
     pub(super) contents: PemContents,
     pub(super) server: Arc<ServerConfig>,
@@ -141,7 +140,8 @@ fn check_chain(
         .map(webpki::anchor_from_trusted_cert)
         .collect::<Result<Vec<_>, _>>()?;
     let (leaf, intermediates) = chain.split_first().ok_or(webpki::Error::BadDer)?;
-    // Every server is also a client of another one. Names of servers are checked in the handshake.
+    // Verify for client authentication, because every server is also a client. Server names are checked in the
+    // handshake.
     webpki::EndEntityCert::try_from(leaf)?
         .verify_for_usage(
             webpki::ALL_VERIFICATION_ALGS,
@@ -155,7 +155,7 @@ fn check_chain(
         .map(|_| ())
 }
 
-/// When the chain expires. The library says this only about a chain that has expired, so it is asked about a
+/// When the chain expires. webpki reveals that only in its error for an expired chain, so the chain is verified at a
 /// time in the far future.
 fn not_after(ca_certificates: &[CertificateDer<'_>], chain: &[CertificateDer<'_>]) -> Option<u64> {
     let far_future =

@@ -1,4 +1,4 @@
-//! The clusters of a target, and the checks for duplicates.
+//! Resolves the `clusters` of a run file's target (one configuration under test), and checks them for duplicates.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -22,8 +22,8 @@ use crate::template::{MatrixRow, Template};
 /// A kubeconfig and a context, as written.
 type KubeconfigAndContext = (String, Option<String>);
 
-/// Which cluster each name of the run stands for. A cluster can be in several targets, but must have the
-/// same name in all of them: they share its serial phase, and workers know their cluster by its name.
+/// Maps the run's cluster names to clusters. A cluster can be in several targets, but must have the same name in all of
+/// them, because the name identifies it to workers and when serial specs are scheduled.
 #[derive(Default)]
 pub(super) struct ClusterNameRegistry {
     by_name: BTreeMap<String, RegisteredCluster>,
@@ -121,7 +121,7 @@ pub(super) fn resolve(
     clusters
 }
 
-/// The size of the clusters of an entry. The most specific setting applies.
+/// The workers and processes for each cluster of an entry. The most specific setting applies.
 fn worker_capacity(raw: &RawRun, target: &RawTarget, entry: &RawCluster) -> WorkerCapacity {
     let pick =
         |from_cluster: Option<u32>,
@@ -134,7 +134,7 @@ fn worker_capacity(raw: &RawRun, target: &RawTarget, entry: &RawCluster) -> Work
     }
 }
 
-/// Checks what does not depend on the row of the matrix.
+/// Runs the checks that do not depend on the matrix row.
 fn check_row_independent(entry: &RawCluster, expander: &mut TemplateExpander<'_, '_>) {
     if let (Some(context), false) = (&entry.context, entry.has_kubeconfig_key) {
         let message = "context without kubeconfig".to_owned();

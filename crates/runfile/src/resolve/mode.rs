@@ -1,4 +1,4 @@
-//! Applies a mode to the suite of a target.
+//! Applies the focus and skip of a `--mode` preset, such as `certified-conformance`, to a run file's `suite` settings.
 
 use multibeam_document::diagnostic::Code;
 use multibeam_document::yaml::Span;
@@ -8,7 +8,7 @@ use crate::mode::Mode;
 use crate::settings::suite::{RawSuite, Suite};
 
 impl Mode {
-    /// Makes a target's suite select the specs of the mode. The file may select only the same ones itself.
+    /// Sets the suite's filters to the mode's. Filters in the run file that differ from them are an error.
     pub(super) fn apply(
         self,
         raw: &RawSuite,
@@ -29,7 +29,7 @@ impl Mode {
         if let Some(from_file) = &raw.focus {
             check_patterns("suite.focus", &suite.focus, from_file.span, &focus, expander);
         }
-        // In a certified run every skip is refused anyway.
+        // A certifying mode already rejects every skip elsewhere, so do not report it twice.
         if let Some(from_file) = raw.skip.as_ref().filter(|_| !self.certifies()) {
             check_patterns("suite.skip", &suite.skip, from_file.span, &skip, expander);
         }

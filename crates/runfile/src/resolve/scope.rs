@@ -1,4 +1,4 @@
-//! Checks the references in a target, and replaces them within the limits on size.
+//! Checks the `${...}` references in a run file's target, and expands them within the size limits.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,7 @@ use crate::settings::suite::RawSuite;
 use crate::settings::target::RawTarget;
 use crate::template::{MatrixRow, Template};
 
-/// Replaces references, and counts the bytes of the result. Reports each mistake once, even if many rows
-/// have it.
+/// Expands references, and counts the bytes of the result. Reports each error once, even if many matrix rows have it.
 pub(crate) struct TemplateExpander<'s, 'l> {
     pub(super) sink: &'s mut Sink<'l>,
     expanded_bytes: usize,
@@ -32,7 +31,7 @@ impl<'s, 'l> TemplateExpander<'s, 'l> {
         }
     }
 
-    /// The string for one row of the matrix and one index of the cluster.
+    /// Expands a template for one matrix row and one cluster index.
     pub(super) fn expand(
         &mut self,
         template: &Template,
@@ -95,7 +94,8 @@ impl<'s, 'l> TemplateExpander<'s, 'l> {
     }
 }
 
-/// Checks that every axis that a target refers to exists, and that every axis is used.
+/// Checks that every matrix axis that a target refers to exists, and that every axis is used. Returns whether all
+/// references are valid.
 pub(super) fn check_axis_references(
     raw: &RawRun,
     target: &RawTarget,
@@ -145,7 +145,7 @@ pub(super) fn check_axis_references(
     if is_valid && target.name.is_some() && !expander.sink.has(Code::BadReference) {
         for axis in target.matrix.iter().flat_map(|matrix| &matrix.axes) {
             let name = axis.name.value.as_str();
-            // It may be used under a key that has a typo.
+            // The axis may be used under a key that has a typo.
             let counts_as_used = used.contains(name) || !crate::name::is_axis_name(name);
             if !counts_as_used && !target.reference_text.contains(&format!("matrix.{name}}}")) {
                 let message = format!("the axis {} is never used", quote(&axis.name.value));

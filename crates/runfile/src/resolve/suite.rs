@@ -1,4 +1,5 @@
-//! Resolves a target's `suite` in a run file for one row of the matrix.
+//! Expands and validates a run file's `suite` settings for one row of a target's matrix. A *certified* run is meant for
+//! CNCF certification, and must not skip specs.
 
 use multibeam_document::diagnostic::Code;
 use multibeam_document::render::quote;
@@ -14,12 +15,13 @@ use crate::settings::suite::{DEFAULT_SUITE_TIMEOUT, RawSuite, Suite};
 use crate::settings::target::RawTarget;
 use crate::template::{MatrixRow, Template};
 
-/// Pods have the suite in their image, and plugins can run without one.
+/// Whether the run file must name a suite. Worker pods have one in their image, long-running workers fetch one, and
+/// plugins need none.
 fn needs_binary(raw: &RawRun) -> bool {
     raw.run.pods.is_none() && !raw.plugins.is_alone && !raw.is_for_services
 }
 
-/// Checks what does not depend on the row of the matrix.
+/// Runs the checks that do not depend on the matrix row.
 pub(super) fn check_row_independent(
     suite: &RawSuite,
     target: &RawTarget,
@@ -227,7 +229,7 @@ fn expand_patterns(
     expanded
 }
 
-/// A release of Kubernetes, with the `v` that its image has.
+/// Expands and validates a Kubernetes release, and adds the leading `v` of its image tag.
 fn expand_release(
     template: &Template,
     row: &MatrixRow,
@@ -243,7 +245,7 @@ fn expand_release(
     release
 }
 
-/// `v1.36.2`, `v1.37.0-rc.1`.
+/// Whether the text looks like `v1.36.2` or `v1.37.0-rc.1`.
 fn is_release(text: &str) -> bool {
     let (numbers, prerelease) = text.split_once('-').unwrap_or((text, "rc.0"));
     let numbers: Vec<&str> = numbers.trim_start_matches('v').split('.').collect();
@@ -254,7 +256,7 @@ fn is_release(text: &str) -> bool {
     numbers.len() == 3 && numbers.iter().all(is_number) && is_valid_prerelease
 }
 
-/// The SHA-256 of a file, in lower case.
+/// Expands and validates a SHA-256, and returns it in lower case.
 fn expand_sha256(
     template: &Template,
     row: &MatrixRow,
@@ -269,7 +271,7 @@ fn expand_sha256(
     text.to_ascii_lowercase()
 }
 
-/// A string that must not be empty.
+/// Expands a template, and reports an error if the result is blank.
 pub(super) fn expand_non_empty(
     key: &str,
     template: &Template,

@@ -1,4 +1,5 @@
-//! `alsoSkip`: the skips that a target adds to those of its suite, each with a reason.
+//! The run file's `alsoSkip` key: skip patterns, each with a reason, that one target (cluster configuration under test)
+//! adds to `suite.skip`.
 
 use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::table::{Object, Ty, required};
@@ -44,7 +45,7 @@ pub(super) fn read(target: &Node, sink: &mut Sink<'_>) -> Vec<RawSkip> {
 }
 
 impl RawSuite {
-    /// This suite with further skips. So all that is checked of `suite.skip` holds for them too.
+    /// Appends `skips` to `suite.skip`, so that they get the same validation.
     pub(crate) fn with_skips(mut self, skips: &[RawSkip]) -> Self {
         for RawSkip { pattern, .. } in skips {
             let list =

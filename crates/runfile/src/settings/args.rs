@@ -1,30 +1,30 @@
 //! Arguments and variables that a run file must not set for the suite, because Multibeam sets them itself, or
 //! because they would make the processes of a run differ.
 
-/// What is wrong with an argument or variable.
+/// A forbidden argument or variable, with the explanation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ForbiddenSetting {
     /// The flag or variable, as in its documentation.
     pub(crate) name: String,
-    /// The reason, for a message that begins with "is not allowed: ".
+    /// The reason, which follows "is not allowed: " in the message.
     pub(crate) reason: &'static str,
     /// What to do instead.
     pub(crate) hint: String,
-    /// Whether it is refused only in a certified run.
+    /// Whether the setting is forbidden only in a run for CNCF certification.
     pub(crate) certified_only: bool,
 }
 
 /// Why a flag is refused.
 enum Restriction {
-    /// The run file has a key for it.
+    /// The run file has a key for the flag.
     UseKey(&'static str),
-    /// Multibeam sets it itself.
+    /// Multibeam sets the flag itself.
     SetByMultibeam,
     /// Each process needs its own value, which Multibeam sets.
     OutputPath,
     /// The binary would print something and exit.
     PrintsAndExits,
-    /// It is allowed, but not in a certified run.
+    /// The flag is allowed, except in a certified run.
     NotCertified,
 }
 

@@ -1,4 +1,5 @@
-//! `clusters`: the clusters that a target runs on.
+//! The run file's `clusters` key: the clusters that a target (one configuration under test) runs on. Each cluster has
+//! workers, and each worker starts several suite processes.
 
 use multibeam_document::diagnostic::Sink;
 use multibeam_document::table::{AUTO, Object, Ty, optional, required};
@@ -9,20 +10,20 @@ use super::{read_template, read_u32};
 use crate::bounds::MAX_CLUSTERS;
 use crate::template::{ReferenceScope, Template};
 
-/// Suite processes per worker. Kubernetes' own parallel jobs use at least as many. With `e2e.test`, they need
-/// 1.4 GB of memory, about 340 MB each.
+/// The default number of suite processes per worker. Kubernetes' own parallel jobs use at least as many. Four
+/// `e2e.test` processes need 1.4 GB of memory, about 340 MB each.
 pub const DEFAULT_PROCESSES: u32 = 4;
 
 /// Stands for `processes: auto`.
 pub const AUTO_PROCESSES: u32 = 0;
 
-/// Most processes of one worker. That many copies of `e2e.test` need more than 64 GB of memory.
+/// Maximum number of processes per worker. That many copies of `e2e.test` need more than 64 GB of memory.
 pub const MAX_PROCESSES: u32 = 256;
 
 /// Workers that `multibeam run` itself starts for each cluster. More of them on one host would not help.
 pub const DEFAULT_WORKERS: u32 = 1;
 
-/// Most workers that `multibeam run` itself can start for one cluster.
+/// Maximum number of workers that `multibeam run` itself can start for one cluster.
 pub const MAX_WORKERS: u32 = 64;
 
 pub(crate) const PROCESSES_TY: Ty = Ty::IntOrAuto { min: 1, max: MAX_PROCESSES as i64 };
@@ -90,7 +91,7 @@ pub(crate) struct RawCluster {
 }
 
 impl RawCluster {
-    /// Every string in it.
+    /// All string values of the entry.
     pub(crate) fn templates(&self) -> impl Iterator<Item = &Template> {
         [&self.name, &self.kubeconfig, &self.context].into_iter().flatten()
     }

@@ -1,4 +1,4 @@
-//! `concurrency`: how much can run on a cluster at once.
+//! The run file's `concurrency` key: how many specs can run on a cluster at once.
 
 use multibeam_document::diagnostic::Sink;
 use multibeam_document::table::{Object, Ty, optional, required};
@@ -58,7 +58,7 @@ pub(crate) static CONCURRENCY: Object = Object {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Concurrency {
-    /// Most suite processes on one cluster; `None` means as many as its workers offer.
+    /// Maximum number of suite processes per cluster; `None` means as many as its workers offer.
     pub per_cluster: Option<u32>,
     /// Whether to give specs to fewer processes while a cluster is overloaded.
     pub adaptive: bool,
@@ -66,14 +66,14 @@ pub struct Concurrency {
     pub by_tag: Vec<ConcurrencyRule>,
 }
 
-/// A limit on how many of some specs run on one cluster at once.
+/// A limit on how many matching specs run on one cluster at once.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ConcurrencyRule {
     /// A part of the spec's full text, or one of its labels.
     #[serde(rename = "match")]
     pub matches: String,
-    /// At least 1.
+    /// The limit, which is at least 1.
     pub at_once: u32,
 }
 

@@ -1,4 +1,4 @@
-//! `coverage`: where a run finds the audit events of its clusters.
+//! The run file's `coverage` key: where a run finds its clusters' audit events, to measure API coverage.
 
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
@@ -30,12 +30,12 @@ pub(crate) static COVERAGE: Object = Object {
 pub struct Coverage {
     /// Where to listen as an audit webhook; `None` for files.
     pub listen: Option<SocketAddr>,
-    /// The path in the webhook's URL, or else that of the log, which the caller resolves relative to the run file. It
-    /// may contain [`CLUSTER_NAME`].
+    /// The webhook's URL path if `listen` is set. Otherwise the audit log's path, which the caller resolves relative to
+    /// the run file. Either may contain [`CLUSTER_NAME`].
     pub path: String,
 }
 
-/// Reads the `coverage` of a run with these targets, if it is there.
+/// Reads the `coverage` key, if present. `targets` are needed to count the run's clusters.
 pub(crate) fn read(run: &Node, targets: &[Target], sink: &mut Sink<'_>) -> Option<Coverage> {
     let node = run.get("coverage")?.get("audit")?;
     let clusters: BTreeSet<&String> =
@@ -48,7 +48,7 @@ pub(crate) fn read(run: &Node, targets: &[Target], sink: &mut Sink<'_>) -> Optio
         .ok()
 }
 
-/// An error is a message and its hint.
+/// Parses `coverage.audit`. An error is a message and its hint.
 fn parse(text: &str, cluster_count: usize) -> Result<Coverage, [&'static str; 2]> {
     if text.trim().is_empty() {
         return Err([

@@ -1,4 +1,4 @@
-//! `images`: where the images of the specs come from.
+//! The run file's `images` key: the registry mirror and credentials for test images.
 
 use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::table::{Object, Ty, optional};
@@ -31,20 +31,20 @@ pub(crate) static IMAGES: Object = Object {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Images {
-    /// A registry with copies of them, such as `registry.example.com/k8s`.
+    /// A registry mirror, such as `registry.example.com/k8s`.
     pub mirror: Option<String>,
-    /// The path of a file with logins, as written; the caller resolves it relative to the run file.
+    /// The path of a Docker config file with credentials, as written; the caller resolves it relative to the run file.
     pub docker_config: Option<String>,
 }
 
 impl Images {
-    /// Whether images come from the registries of Kubernetes, without a login.
+    /// Whether these are the defaults: Kubernetes' upstream registries, without credentials.
     pub(crate) fn is_usual(&self) -> bool {
         *self == Self::default()
     }
 }
 
-/// Reads the `images` of the run, if they are there. Also returns where `dockerConfig` is written.
+/// Reads the `images` key, or returns the defaults. Also returns the position of `dockerConfig` in the file.
 pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Images, Option<Span>) {
     let Some(node) = run.get("images") else {
         return (Images::default(), None);
@@ -68,7 +68,7 @@ pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Images, Option<Span>) {
     (Images { mirror, docker_config }, span)
 }
 
-/// Whether a text is a host, with or without a port and a path, as images are named.
+/// Whether `text` is a valid image name prefix: a host, with an optional port and path.
 fn is_registry(text: &str) -> bool {
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || "._:/-[]".contains(c);
     let host = text.split('/').next().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! `limits`: how long to wait, how often to retry, and how much output to keep.
+//! The run file's `limits` key: how long to wait, how often to retry, and how much output to keep. A *worker* runs
+//! suite processes for one cluster. A *group* is the unit of scheduling: one spec, or an Ordered container.
 
 use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::human::{ByteSize, HumanDuration};
@@ -16,19 +17,19 @@ const DAY: HumanDuration = HumanDuration::from_secs(86_400);
 /// also Ginkgo's default grace period.
 pub const DEFAULT_GRACE: HumanDuration = HumanDuration::from_secs(30);
 
-/// How often a group is started at most if attempts are lost. One loss is an accident, and a second one
-/// may be. The third attempt has its worker to itself.
+/// Maximum attempts for a group of specs when its process, worker, or cluster is lost. The first two losses may be
+/// accidents, so only the third attempt gets a worker to itself.
 pub const DEFAULT_ATTEMPTS: u32 = 3;
 
-/// How long a worker that does not answer keeps its groups. This is long enough for a switch that restarts
-/// or a virtual machine that is paused, and short compared with the hour that a lost run costs.
+/// How long an unresponsive worker keeps its groups before they are reassigned. The default outlasts a network switch
+/// restart or a paused virtual machine, yet is short compared with an hour-long run.
 pub const DEFAULT_LEASE: HumanDuration = HumanDuration::from_secs(60);
 
 /// How often a worker reports that it is alive. A dozen reports can be lost before the lease ends.
 pub const DEFAULT_HEARTBEAT: HumanDuration = HumanDuration::from_secs(5);
 
-/// How long the API server of a cluster may not answer before the cluster is given up. A control plane node
-/// that restarts is back by then.
+/// How long a cluster's API server may be unreachable before the cluster is abandoned. This is long enough for a
+/// control plane node to restart.
 pub const DEFAULT_CLUSTER_UNREADY_GIVE_UP: HumanDuration = HumanDuration::from_secs(300);
 
 /// How long a target may have no usable worker before it ends as incomplete. This is long enough to
@@ -93,13 +94,13 @@ pub(crate) static LIMITS: Object = Object {
 pub struct Limits {
     /// Time between interrupting a spec and killing its process.
     pub grace: HumanDuration,
-    /// How often a group is started at most if attempts are lost.
+    /// Maximum attempts for a group of specs when its process, worker, or cluster is lost.
     pub attempts: u32,
     /// How long a worker that does not answer keeps its groups.
     pub lease: HumanDuration,
     /// How often a worker reports that it is alive.
     pub heartbeat: HumanDuration,
-    /// How long the API server of a cluster may not answer before the cluster is given up.
+    /// How long a cluster's API server may be unreachable before the cluster is abandoned.
     pub cluster_unready_give_up: HumanDuration,
     /// How long a target may have no usable worker before it ends as incomplete.
     pub no_worker_give_up: HumanDuration,
@@ -121,7 +122,7 @@ impl Default for Limits {
     }
 }
 
-/// Reads the `limits` of the run, if they are there.
+/// Reads the `limits` key, with defaults for missing values.
 pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Limits {
     let mut limits = Limits::default();
     let Some(node) = run.get("limits") else {

@@ -1,4 +1,4 @@
-//! `matrix`: makes one entry of `targets` stand for many.
+//! The run file's `matrix` key: expands one entry of `targets` into a target for each combination of values.
 
 use std::collections::BTreeSet;
 
@@ -58,11 +58,11 @@ pub(crate) static MATRIX: Object = Object {
 #[derive(Debug, Clone)]
 pub(crate) struct RawMatrix {
     pub(crate) span: Span,
-    /// In the order of the file. The first one changes most slowly from row to row.
+    /// The axes in file order. The first axis changes most slowly from row to row.
     pub(crate) axes: Vec<Axis>,
     include: Vec<Rule>,
     exclude: Vec<Rule>,
-    /// Whether it has a mistake that was reported, so that its rows would be wrong.
+    /// Whether an error was reported for the matrix, so that its rows would be wrong.
     has_errors: bool,
 }
 
@@ -178,7 +178,7 @@ pub(crate) fn read(target: &Node, sink: &mut Sink<'_>) -> Option<RawMatrix> {
     }
     let has_axes = !matrix.axes.is_empty();
     if !has_axes {
-        // All rows are written one by one: the axes are those that the rows name.
+        // The matrix has only `include` rows, so its axes are the keys of those rows.
         let mut seen = BTreeSet::new();
         for cell in node.get("include").iter().flat_map(|n| n.items()).flat_map(|r| r.entries()) {
             if seen.insert(cell.key.value.clone()) {

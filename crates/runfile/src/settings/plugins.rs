@@ -1,4 +1,4 @@
-//! `plugins`: plugins in Sonobuoy's format.
+//! The run file's `plugins` key: plugins in Sonobuoy's format.
 
 use std::collections::BTreeMap;
 
@@ -58,13 +58,13 @@ static PLUGIN: Object = Object {
 
 pub(crate) static PLUGIN_TY: Ty = Ty::Object(&PLUGIN);
 
-/// What a run file says about plugins.
+/// The plugins that a run file configures.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct PluginList {
-    /// Its entries under `plugins`.
+    /// The entries under `plugins`.
     pub entries: Vec<PluginEntry>,
-    /// Whether the plugins are all that runs, because the file says nothing of a suite.
+    /// Whether only plugins run, because the file configures no suite.
     pub is_alone: bool,
 }
 
@@ -76,19 +76,19 @@ pub struct PluginEntry {
     pub path: String,
     /// The variables for each target, in the order of the targets.
     pub env: Vec<BTreeMap<String, String>>,
-    /// How long it may take.
+    /// The plugin's time limit.
     pub timeout: Option<HumanDuration>,
-    /// A namespace that somebody has prepared.
+    /// An existing namespace to run in.
     pub namespace: Option<String>,
-    /// An image with busybox.
+    /// An image with busybox, for the sidecar that collects the results.
     pub sidecar_image: Option<String>,
 }
 
 /// The variables of an entry as they are written.
 pub(crate) type RawEnv = Vec<(Spanned<String>, Template)>;
 
-/// Reads the `plugins` of a run, which may `needs_suite` for another reason than its keys. The variables of each
-/// entry come apart from it, because they have references.
+/// Reads the `plugins` of a run. `needs_suite` is set if the run needs a suite even without a `suite` key. Each entry's
+/// variables are returned separately, because they still contain `${...}` references.
 pub(crate) fn read(
     run: &Node,
     needs_suite: bool,

@@ -1,4 +1,4 @@
-//! `pods`: workers as pods of the clusters under test.
+//! The run file's `pods` key: runs the workers, which start the suite processes, as pods in the clusters under test.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +63,7 @@ pub(crate) static PODS: Object = Object {
     extra: None,
 };
 
-/// Worker pods. What is not set is left to the program.
+/// Settings for worker pods. The caller supplies defaults for unset values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Pods {
@@ -71,23 +71,23 @@ pub struct Pods {
     pub image: Option<String>,
     /// The path of the suite's binary in the image.
     pub suite: Option<String>,
-    /// A namespace that somebody has prepared.
+    /// An existing namespace to run in.
     pub namespace: Option<String>,
-    /// Labels of the nodes that they may run on.
+    /// The pods' node selector.
     pub node_selector: BTreeMap<String, String>,
-    /// Secrets with logins for the registry.
+    /// The image pull secrets.
     pub pull_secrets: Vec<String>,
-    /// The processor time that each requests.
+    /// Each pod's CPU request.
     pub cpu: Option<String>,
-    /// The memory that each requests.
+    /// Each pod's memory request.
     pub memory: Option<String>,
-    /// The program that runs in them.
+    /// The path of the `multibeam` binary to run in the pods.
     pub program: Option<String>,
-    /// How long the pods wait for somebody who resumes the run.
+    /// How long the pods wait for the run to be resumed before they delete themselves.
     pub patience: Option<HumanDuration>,
 }
 
-/// Reads the `pods` of the run, if they are there.
+/// Reads the `pods` key, if present.
 pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> Option<Pods> {
     let node = run.get("pods")?;
     let mut text = |key: &str| {

@@ -1,4 +1,4 @@
-//! `results`: where reports are written.
+//! The run file's `results` key: where reports are written.
 
 use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::table::{Object, Ty, optional};
@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::read_template;
 use crate::template::{MatrixRow, ReferenceScope};
 
-/// The default directory for reports: beside the run file, with a name that does not look like sources.
+/// The default directory for reports, relative to the run file.
 pub const DEFAULT_RESULTS_DIR: &str = "results";
 
 pub(crate) static RESULTS: Object = Object {
@@ -40,7 +40,7 @@ pub struct Results {
     pub matrix_junit: bool,
 }
 
-/// Reads the `results` of the run, if they are there. Also returns where `dir` is written.
+/// Reads the `results` key, or returns the defaults. Also returns the position of `dir` in the file.
 pub(crate) fn read(run: &Node, sink: &mut Sink<'_>) -> (Results, Option<Span>) {
     let mut results = Results { dir: DEFAULT_RESULTS_DIR.to_owned(), matrix_junit: false };
     let Some(node) = run.get("results") else {

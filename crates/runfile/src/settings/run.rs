@@ -1,4 +1,4 @@
-//! The top level of a run file.
+//! The schema and the reader for the top-level keys of a run file, the YAML description of a test run.
 
 use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::human::HumanDuration;
@@ -200,14 +200,14 @@ pub(crate) static RUN: Object = Object {
     extra: None,
 };
 
-/// Whether to remove what a killed spec left in a cluster before its group is run again.
+/// Whether to delete a killed spec's leftover resources before the spec runs again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Cleanup {
-    /// Remove what is known to come from the lost attempt.
+    /// Delete the resources that are known to come from the lost attempt.
     #[default]
     Auto,
-    /// Remove nothing.
+    /// Delete nothing.
     Off,
 }
 
@@ -219,7 +219,7 @@ pub struct RunFile {
     pub api_version: String,
     /// Name of the run.
     pub name: String,
-    /// Whether the results are to be submitted.
+    /// Whether the results are meant for certification.
     pub certified: bool,
     /// The mode that selects the specs, if the caller gave one. It cannot be set in the file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -235,7 +235,7 @@ pub struct RunFile {
     pub concurrency: Concurrency,
     /// Timeouts, retries, and output limits.
     pub limits: Limits,
-    /// Whether to remove what killed specs leave in a cluster.
+    /// Whether to delete the leftover resources of killed specs.
     pub cleanup: Cleanup,
     /// Worker pods of the clusters; `None` for workers on hosts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -248,11 +248,11 @@ pub struct RunFile {
     /// Where the audit events of the clusters are; `None` if API coverage is not measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub coverage: Option<Coverage>,
-    /// At least one, in the order of the file and of the matrix rows.
+    /// The targets, at least one, in the order of the file and of the matrix rows.
     pub targets: Vec<Target>,
 }
 
-/// A file as written. Its settings are read, but its targets still have references.
+/// A parsed run file whose targets still contain unexpanded `${...}` references.
 #[derive(Debug)]
 pub(crate) struct RawRun {
     /// Everything but the targets.
@@ -260,7 +260,7 @@ pub(crate) struct RawRun {
     /// Where `certified` is written.
     pub(crate) certified_span: Option<Span>,
     pub(crate) skips_idle_waits: bool,
-    /// Whether its workers are services, which can get a suite by themselves.
+    /// Whether the workers are long-running services, which can fetch a suite themselves.
     pub(crate) is_for_services: bool,
     /// Where `results.dir` is written.
     pub(crate) results_dir_span: Option<Span>,
@@ -268,7 +268,7 @@ pub(crate) struct RawRun {
     pub(crate) docker_config_span: Option<Span>,
     pub(crate) suite: RawSuite,
     pub(crate) plugins: PluginList,
-    /// The variables of each of them.
+    /// The environment variables of each plugin.
     pub(crate) plugin_env: Vec<RawEnv>,
     pub(crate) processes: Option<u32>,
     pub(crate) workers: Option<u32>,
@@ -337,7 +337,7 @@ pub(crate) fn read(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> RawR
     raw
 }
 
-/// Whether the results are to be submitted, according to the file or the mode.
+/// Whether the results are meant for certification, according to the file or the mode.
 fn read_certified(node: &Node, mode: Option<Mode>, sink: &mut Sink<'_>) -> bool {
     let certified_key = node.get("certified").filter(|value| value.boolean() == Some(true));
     match (certified_key, mode) {

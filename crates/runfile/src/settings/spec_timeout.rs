@@ -1,4 +1,4 @@
-//! `specTimeout`: when a spec counts as hung.
+//! The run file's `specTimeout` key: when a spec counts as hung.
 
 use multibeam_document::diagnostic::{Code, Sink};
 use multibeam_document::human::HumanDuration;
@@ -8,9 +8,9 @@ use serde::{Deserialize, Serialize};
 
 use super::read_rule_match;
 
-/// When a spec counts as hung, if the run is not certified. No conformance spec of any release takes half as
-/// long, and a hung one does not cost a whole night. A certified run has no such limit unless the file sets
-/// one, because a plain run has none either.
+/// The default time after which a spec counts as hung. It is over twice as long as any conformance spec takes, yet
+/// keeps a hung spec from blocking a whole nightly run. Certified runs have no default limit, like a plain run of the
+/// suite.
 pub const DEFAULT_SPEC_TIMEOUT: HumanDuration = HumanDuration::from_secs(3_600);
 
 const TIMEOUT_TY: Ty = Ty::DurationOrOff {

@@ -1,4 +1,4 @@
-//! `suite`: the suite to run. It is written once for all targets; a target can override parts of it.
+//! The run file's `suite` key: the suite to run. It is written once for all targets; a target can override parts of it.
 
 use std::collections::BTreeMap;
 
@@ -98,8 +98,8 @@ pub(crate) static SUITE: Object = Object {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Suite {
-    /// The path as written; the caller resolves it relative to the run file. Empty if a release or
-    /// the image of pods brings the suite.
+    /// The binary's path as written; the caller resolves it relative to the run file. Empty if the suite comes from a
+    /// release, or from the worker pods' image.
     pub binary: String,
     /// The release of Kubernetes whose suite this is, such as `v1.36.2`, if the file names no binary.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -122,7 +122,7 @@ pub struct Suite {
     pub label_filter: Option<String>,
     /// Time limit for the whole suite, per process.
     pub timeout: HumanDuration,
-    /// The path as written; the caller resolves it relative to the run file.
+    /// The working directory as written; the caller resolves it relative to the run file.
     pub workdir: Option<String>,
 }
 
@@ -145,14 +145,14 @@ pub(crate) struct RawSuite {
 }
 
 impl RawSuite {
-    /// This suite, with the values of the shared one for keys that it does not have.
+    /// Returns this target's suite settings, with missing keys filled in from the run's `shared` settings.
     pub(crate) fn with_defaults_from(&self, shared: &RawSuite) -> RawSuite {
         let mut env = shared.env.clone();
         env.retain(|(name, _)| {
             !self.env.iter().any(|(overridden, _)| overridden.value == name.value)
         });
         env.extend(self.env.iter().cloned());
-        // These belong together: the shared SHA-256 is that of the shared binary.
+        // `binary`, `release`, and `sha256` belong together: the shared SHA-256 is that of the shared binary.
         let binary_source = if self.has_binary_or_release { self } else { shared };
         RawSuite {
             binary: binary_source.binary.clone(),
@@ -170,7 +170,7 @@ impl RawSuite {
         }
     }
 
-    /// Every string in it.
+    /// All string values of the suite.
     pub(crate) fn templates(&self) -> impl Iterator<Item = &Template> {
         let lists = [&self.args, &self.focus, &self.skip];
         let binary_keys = [&self.binary, &self.release, &self.registry, &self.sha256];

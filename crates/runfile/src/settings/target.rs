@@ -1,4 +1,4 @@
-//! `targets`: what to certify, each with its clusters.
+//! The run file's `targets` key: the systems under test, each with its clusters.
 
 use std::collections::BTreeMap;
 
@@ -74,21 +74,21 @@ pub(crate) static TARGET: Object = Object {
     extra: None,
 };
 
-/// One thing to certify.
+/// One system under test.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Target {
-    /// Unique in the run.
+    /// The target's name, unique in the run.
     pub name: String,
-    /// The name of its directory. Unique in the run, even on file systems that ignore case.
+    /// The name of the target's directory. Unique in the run, even on file systems that ignore case.
     pub dir_name: String,
-    /// Its own labels, the run's default labels, and the row of the matrix.
+    /// The target's labels, including the run's default labels and the matrix row.
     pub labels: BTreeMap<String, String>,
-    /// Its suite.
+    /// The target's suite.
     pub suite: Suite,
-    /// At least one.
+    /// The target's clusters, at least one.
     pub clusters: Vec<Cluster>,
-    /// Its row of the matrix; empty without a matrix.
+    /// The target's matrix row; empty without a matrix.
     pub matrix: BTreeMap<String, String>,
 }
 
@@ -104,7 +104,8 @@ pub(crate) struct RawTarget {
     pub(crate) processes: Option<u32>,
     pub(crate) workers: Option<u32>,
     pub(crate) clusters: Vec<RawCluster>,
-    /// All strings in it that have a `$`, joined together. Includes those under unknown keys.
+    /// All of the entry's strings that contain a `$`, concatenated, including strings under unknown keys. This keeps a
+    /// matrix axis from being reported as unused if it is referenced under a misspelled key.
     pub(crate) reference_text: String,
 }
 

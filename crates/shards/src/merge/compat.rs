@@ -1,4 +1,5 @@
-//! A function of earlier releases, and the sentences of `run.json`.
+//! Keeps `sort` for compatibility with earlier releases, and rewrites the free-text notes of `run.json` for a merged
+//! run.
 
 use multibeam_results::plugins::ONLY_PLUGINS;
 use multibeam_results::{RunJson, TargetJson};
@@ -14,8 +15,8 @@ pub fn sort(jobs: &[Job]) -> Vec<Target<'_>> {
     group_into_targets(jobs, &vec![Invocation::default(); jobs.len()])
 }
 
-/// A remark of a run as the merged run has it, where its target `target` has the `name`. `None` if it is about another
-/// target, or about how this one ended.
+/// Rewrites a note of a job's run for the merged run, in which `target` is called `name`. `None` if the note is about
+/// another target, or about this target's verdict or shard.
 pub(super) fn rewrite_note(
     line: &str,
     run: &RunJson,

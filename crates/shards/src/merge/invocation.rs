@@ -1,4 +1,4 @@
-//! Whether a later job is a try of the same command. Only then may it replace a failure.
+//! Decides whether a later CI job is a retry of the same command. Only a retry may supersede a failure.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,8 @@ use multibeam_model::outcome::Verdict;
 
 use super::job::Part;
 
-/// Flags of the command and of the suite that may differ between two tries of a job: they do not choose what is tested.
+/// Flags of the command and of the suite that may differ between attempts of a job, because they do not affect what is
+/// tested.
 pub const PER_ATTEMPT_FLAGS: [&str; 11] = [
     "compilers",
     "output-dir",
@@ -22,20 +23,21 @@ pub const PER_ATTEMPT_FLAGS: [&str; 11] = [
     "kubeconfig",
 ];
 
-/// Flags of Kubernetes' suite that depend on the state of a job's cluster. Releases up to 0.4.0 stored theirs.
+/// Flags of Kubernetes' suite that depend on the state of a job's cluster. Releases up to 0.4.0 stored them with the
+/// user's arguments.
 const CLUSTER_DEPENDENT_FLAGS: [&str; 3] =
     ["allowed-not-ready-nodes", "non-blocking-taints", "minStartupPods"];
 
-/// What is known of how a job was started, beside its `run.json`.
+/// The details of a job's invocation that its `run.json` does not record.
 #[derive(Clone, Debug, Default)]
 pub struct Invocation {
-    /// The key of its `ginkgo` command.
+    /// A hash that identifies the job's `ginkgo` command across attempts.
     pub command: Option<String>,
-    /// The SHA-256 of the variables of each target.
+    /// The SHA-256 of each target's environment variables.
     pub variables: BTreeMap<String, String>,
 }
 
-/// How the later part was started in another way, if the earlier one has not passed.
+/// If `earlier` did not pass and `later` was invoked differently, describes the difference.
 pub(super) fn invocation_mismatch(
     earlier: &Part<'_>,
     later: &Part<'_>,
@@ -44,7 +46,7 @@ pub(super) fn invocation_mismatch(
     earlier.target().filter(|target| target.verdict != Some(Verdict::Passed))?;
     let parts = [earlier, later];
     let commands_differ = differ(parts.map(|part| invocations[part.job].command.as_ref()));
-    // The key of a command does not depend on the directory of the source, as arguments may.
+    // Prefer the command hash, because unlike the arguments it does not depend on the source directory.
     if commands_differ.or_else(|| differ(parts.map(comparable_arguments))) == Some(true) {
         return Some("it had another command line".to_owned());
     }
@@ -55,7 +57,7 @@ pub(super) fn invocation_mismatch(
     values_differ.or_else(names_differ)?.then(|| "its suite had other variables".to_owned())
 }
 
-/// `None` unless both are known.
+/// Whether two values differ; `None` unless both are known.
 fn differ<T: PartialEq>([first, second]: [Option<T>; 2]) -> Option<bool> {
     Some(first? != second?)
 }

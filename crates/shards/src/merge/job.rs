@@ -1,4 +1,4 @@
-//! The results of one job, and what makes those of two jobs parts of the same run.
+//! The results of one CI job, and the checks that two jobs are shards of the same run.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,27 +12,26 @@ use multibeam_text::version::ClusterVersion;
 use crate::record::{DivisionRecord, Record, SHARD_JSON};
 use crate::shard::{LABEL, Shard};
 
-/// How many digits of a digest are shown.
 const SHOWN_DIGEST_LENGTH: usize = 12;
 
-/// The arguments of a suite that select specs begin with these.
+/// The prefixes of the suite arguments that select specs.
 const FILTER_PREFIXES: [&str; 4] =
     ["--ginkgo.focus", "--ginkgo.skip", "--ginkgo.label-filter", "--ginkgo.sem-ver-filter"];
 
-/// The small files of a run that is to be merged. It has at least a record or a summary.
+/// The metadata files of a run to merge. It has at least a record or a summary.
 #[derive(Clone, Debug)]
 pub struct Job {
-    /// Its `shard.json`; `None` if it is a whole run.
+    /// The run's `shard.json`; `None` if the run is not sharded.
     pub record: Option<Record>,
-    /// Its `run.json`, or why there is none.
+    /// The run's `run.json`, or why there is none.
     pub summary: Result<RunJson, String>,
-    /// Its `timeline.json`.
+    /// The run's `timeline.json`.
     pub timeline: Timeline,
     /// The names of the plugins of each target, by its name.
     pub plugins: BTreeMap<String, Vec<String>>,
 }
 
-/// What one job has for one target.
+/// One job's results for one target.
 #[derive(Clone, Debug)]
 pub struct Part<'a> {
     /// The position of the job among those that are merged.
@@ -51,9 +50,10 @@ pub struct Part<'a> {
     pub(super) summary: Result<(&'a RunJson, &'a TargetJson), PartError>,
 }
 
-/// Why the results of a part cannot be merged. `Stated` is a reason that the job or its reader gave.
+/// Why the results of a part cannot be merged.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum PartError {
+    /// A reason that the job reported, or an error from reading its files.
     #[error("{0}")]
     Stated(String),
     #[error("its {SHARD_JSON} is missing")]
@@ -77,7 +77,7 @@ pub(super) enum PartError {
 }
 
 impl Job {
-    /// What the job has for each of its targets. `job` is its position among all jobs.
+    /// The job's part for each of its targets. `job` is its index among all jobs.
     pub(super) fn parts(&self, job: usize) -> Vec<Part<'_>> {
         match (&self.record, &self.summary) {
             (Some(record), _) => self.parts_of_shard(job, record),
@@ -144,7 +144,7 @@ impl<'a> Part<'a> {
             && self.summary.as_ref().is_ok_and(|(run, target)| run.has_only_plugins(target))
     }
 
-    /// The digest of the part's suite, if it got so far.
+    /// The digest of the part's suite, if the job got far enough to record it.
     pub(super) fn suite_digest(&self) -> Option<&'a str> {
         let from_summary =
             self.target().and_then(|target| target.suite.as_ref()).map(|suite| &suite.digest);
@@ -178,7 +178,8 @@ impl<'a> Part<'a> {
         };
         let [version, other_version] =
             [ours, theirs].map(|record| record.cluster_version.as_deref().unwrap_or("none"));
-        // A target of several builds records that of the first cluster that answers.
+        // A target whose clusters run different vendor builds records only the version of the first cluster that
+        // responds.
         let may_mix_builds = |part: &Self| {
             part.summary
                 .as_ref()
@@ -226,7 +227,7 @@ impl<'a> Part<'a> {
         })
     }
 
-    /// What selects the part's specs, if it is a whole run.
+    /// The filter arguments and the number of selected specs, if the part is not a shard.
     fn filters(&self) -> Option<(Vec<&'a String>, u32)> {
         let target = self.target().filter(|_| self.shard.is_none())?;
         let is_filter =

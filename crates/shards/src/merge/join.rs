@@ -1,4 +1,4 @@
-//! Joins the reports of a target's shards.
+//! Joins the Ginkgo reports of a target's shards into one report. A *part* is one CI job's results for the target.
 
 use std::collections::BTreeSet;
 
@@ -18,26 +18,26 @@ use crate::shard::Shard;
 /// The merged report of a target.
 #[derive(Clone, Debug)]
 pub struct JoinedReport {
-    /// The positions in [`Target::parts`] of those whose results are in it.
+    /// The indexes in [`Target::parts`] of the parts whose results are included.
     pub used: Vec<usize>,
-    /// What it says about the suite; `None` if no part has a report.
+    /// The suite header; `None` if no part has a report.
     pub suite: Option<SuiteHeader>,
-    /// Its specs and suite nodes, in its order.
+    /// The specs and suite nodes, in report order.
     pub entries: Vec<Entry>,
     /// How the target ended.
     pub verdict: Verdict,
-    /// Why it is incomplete.
+    /// Why the target is incomplete.
     pub(super) causes: Vec<String>,
 }
 
 /// A spec or suite node of a merged report.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
-    /// The position in [`Target::parts`] of the part whose report has it.
+    /// The index in [`Target::parts`] of the part whose report has this entry.
     pub part: usize,
-    /// Its position in that report.
+    /// The entry's index in that part's report.
     pub position: usize,
-    /// What to make of it, if it only describes a spec of a shard without results.
+    /// The result to report instead, for a spec whose shard has no results.
     pub substitute: Option<Substitute>,
 }
 
@@ -49,7 +49,7 @@ struct ValidPart<'a> {
     report: &'a Report,
 }
 
-/// Joins the reports of a target. `reports` has that of each of its parts, or why it cannot be read.
+/// Joins the reports of a target. `reports` has each part's report, or why it cannot be read.
 #[must_use]
 pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> JoinedReport {
     let (mut problems, mut causes) = (target.problems.clone(), Vec::new());
@@ -113,7 +113,8 @@ pub fn join(target: &Target<'_>, reports: &[Result<Report, String>]) -> JoinedRe
     }
 }
 
-/// The verdict of a job, if it is worse than those of all its targets. A job may run more than suites.
+/// The verdict of a job, if it is worse than those of all its targets. That can happen because a job may also run
+/// plugins.
 fn worse_job_verdict(part: &Part<'_>) -> Option<Verdict> {
     let (run, _) = part.summary.as_ref().ok()?;
     let job_verdict = run.verdict.unwrap_or(Verdict::Incomplete);
@@ -123,7 +124,8 @@ fn worse_job_verdict(part: &Part<'_>) -> Option<Verdict> {
         .then_some(job_verdict)
 }
 
-/// A before-suite that skips everything passes. If it does so on some clusters only, a part of the run is missing.
+/// A suite whose `BeforeSuite` skips everything passes. If that happens in only some shards, part of the run is
+/// missing.
 fn partial_skip_problem(valid_parts: &[ValidPart<'_>]) -> Option<String> {
     let with_specs = valid_parts
         .iter()
@@ -136,7 +138,7 @@ fn partial_skip_problem(valid_parts: &[ValidPart<'_>]) -> Option<String> {
     })
 }
 
-/// Adds the headers up, as Ginkgo does for the processes of a run.
+/// Merges the suite headers, as Ginkgo does for the processes of a run.
 fn merge_headers(
     valid_parts: &[ValidPart<'_>],
     problems: &[String],
@@ -161,7 +163,7 @@ fn merge_headers(
     let processes =
         processes.map(|suite| suite.suite_config.parallel_total).fold(0, i64::saturating_add);
     suite.suite_config.parallel_total = processes.max(1);
-    // Reviewers look at this number, so one shard must not hide that of another.
+    // Conformance reviewers check this number, so use the highest of any shard.
     suite.suite_config.flake_attempts =
         suites().map(|suite| suite.suite_config.flake_attempts).max()?;
     if let Some(record) = first.part.division_record {
@@ -176,8 +178,8 @@ fn merge_headers(
     Some(suite)
 }
 
-/// The order is that of one run: what each session has reported, then the selected specs without a report, and then
-/// the others.
+/// Orders the entries as an unsharded run would: the reports of everything that ran (rank 0), then the selected specs
+/// without a report (1), then the unselected specs (2).
 fn ordered_entries(used: &[ValidPart<'_>]) -> Vec<Entry> {
     let Some(first) = used.first() else { return Vec::new() };
     let mut owners = first
@@ -211,7 +213,8 @@ fn ordered_entries(used: &[ValidPart<'_>]) -> Vec<Entry> {
     entries.into_iter().map(|(_, entry)| entry).collect()
 }
 
-/// Says of a spec that its shard has no results, unless it only has the text of a selected spec.
+/// A "not run" report for a spec whose shard has no results. `None` if the spec merely shares its text with a selected
+/// one.
 fn not_run_substitute(spec: &SpecSummary, owner: Option<&mut (u32, usize)>) -> Option<Substitute> {
     let (shard, remaining) = owner.filter(|_| spec.state != SpecState::Pending)?;
     *remaining = remaining.checked_sub(1)?;

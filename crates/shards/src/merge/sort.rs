@@ -1,4 +1,5 @@
-//! Sorts the results of jobs into targets, and decides which of them count.
+//! Groups the results of CI jobs by target, and selects the results to merge. A *part* is one job's results for one
+//! target.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,21 +15,20 @@ type Labels = BTreeMap<String, String>;
 /// A target of the merged run.
 #[derive(Clone, Debug)]
 pub struct Target<'a> {
-    /// Its name, unique in the run.
+    /// The target's name, unique in the run.
     pub name: String,
     /// The directory of its files, unique in the run.
     pub dir: String,
     /// The results that count, by shard. They agree with each other.
     pub parts: Vec<Part<'a>>,
-    /// Why it is incomplete, whatever these results say.
+    /// Problems that make the target incomplete, regardless of its results.
     pub problems: Vec<String>,
-    /// A sentence for each result that a newer one replaces.
+    /// A message for each result that a newer one supersedes.
     pub repeats: Vec<String>,
     pub(super) labels: Labels,
 }
 
-/// Sorts results into targets by their names and labels.
-/// `invocations` has one for each job.
+/// Groups results into targets by their names and labels. `invocations` has one entry for each job.
 #[must_use]
 pub fn group_into_targets<'a>(jobs: &'a [Job], invocations: &[Invocation]) -> Vec<Target<'a>> {
     let mut by_target: BTreeMap<(&str, Labels), Vec<Part<'_>>> = BTreeMap::new();
@@ -36,7 +36,7 @@ pub fn group_into_targets<'a>(jobs: &'a [Job], invocations: &[Invocation]) -> Ve
         by_target.entry((part.target_name, part.labels.clone())).or_default().push(part);
     }
     let names: BTreeSet<&str> = by_target.keys().map(|(name, _)| *name).collect();
-    // All or none get their labels into their names, so that a missing target does not rename another.
+    // Either all names or none include the labels, so that a missing target does not rename another.
     let with_labels = names.len() < by_target.len();
     let (mut targets, mut dirs) = (Vec::new(), BTreeSet::new());
     for ((name, labels), parts) in &by_target {
@@ -60,8 +60,8 @@ pub fn group_into_targets<'a>(jobs: &'a [Job], invocations: &[Invocation]) -> Ve
     targets
 }
 
-/// Takes out the results that are left over from an earlier pipeline. `pipelines` has that of each job, if it is known.
-/// Returns the newest.
+/// Removes the results that are left over from an earlier CI pipeline, and returns the newest pipeline's id.
+/// `pipelines` has each job's pipeline id, if known.
 pub fn drop_earlier_pipelines(
     targets: &mut [Target<'_>],
     pipelines: &[Option<String>],
@@ -82,7 +82,7 @@ pub fn drop_earlier_pipelines(
     Some(newest.clone())
 }
 
-/// A name as the name of a directory.
+/// Sanitizes a name for use as a directory name.
 fn directory_name(name: &str) -> String {
     let words = name.split(|c: char| !c.is_ascii_alphanumeric() && !"._".contains(c));
     let dir = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");
@@ -92,7 +92,7 @@ fn directory_name(name: &str) -> String {
     }
 }
 
-/// Takes the newest result of each shard, and of these the most that agree.
+/// Takes the newest result of each shard, and keeps the largest group of these that agree with each other.
 fn select_parts<'a>(
     mut candidates: Vec<Part<'a>>,
     labels: &Labels,
@@ -100,7 +100,7 @@ fn select_parts<'a>(
 ) -> Target<'a> {
     let (name, dir, parts, problems, repeats) = Default::default();
     let mut target = Target { name, dir, parts, problems, labels: labels.clone(), repeats };
-    // A run may be there twice: as a folder and as an archive, or from before and after a resume.
+    // A run may appear twice: as a directory and as an archive, or from before and after a resume.
     candidates.sort_by_key(|part| std::cmp::Reverse((part.run, progress(part))));
     candidates.dedup_by_key(|part| (part.run, part.shard));
     candidates.sort_by_key(|part| (part.shard, part.started.to_unix(), part.run));
@@ -121,7 +121,8 @@ fn select_parts<'a>(
     let reference = newest.iter().max_by_key(|part| {
         let agreeing_count =
             newest.iter().filter(|other| other.run_mismatch(part).is_none()).count();
-        // One that does not know its specs or its pipeline agrees with those that differ in them.
+        // A part that records neither its division of specs nor its pipeline id agrees with any other, so it makes a
+        // poor reference.
         let knows_pipeline =
             part.job_files.record.as_ref().is_some_and(|record| record.pipeline.is_some());
         (
@@ -149,8 +150,8 @@ fn progress(part: &Part<'_>) -> impl Ord + use<> {
     run.map(|run| (run.resumed.len(), run.ended.map(GoTime::to_unix), run.verdict.is_some()))
 }
 
-/// Why the later one of two results for a shard must not replace the earlier one. They could be from two cells of a
-/// matrix that have the same name, and then the failures of one would vanish.
+/// Why `later` is not a retry of `earlier`, and must not replace it. The two could be different jobs of a CI matrix
+/// with the same name, and replacing one would hide its failures.
 fn retry_mismatch(earlier: &Part<'_>, later: &Part<'_>) -> Option<String> {
     if earlier.run_name != later.run_name {
         return Some(format!("its run has the name {}, not {}", later.run_name, earlier.run_name));
@@ -167,7 +168,7 @@ fn describe_verdict(part: &Part<'_>) -> String {
     }
 }
 
-/// Names the shards of which there is nothing. `by_target` has the results of all targets.
+/// Describes the shards that have no results. `by_target` has the results of all targets.
 fn describe_missing_shards(
     target: &Target<'_>,
     by_target: &BTreeMap<(&str, Labels), Vec<Part<'_>>>,
@@ -182,7 +183,8 @@ fn describe_missing_shards(
         [single] => format!("shard {single} is missing"),
         several => format!("shards {} are missing", list(several)),
     };
-    // Without a run file, a target is named after the version of its cluster.
+    // A missing shard may have ended up in another target: without a run file, a target is named after its cluster's
+    // version.
     let strays = by_target.values().filter(|parts| {
         parts.iter().all(|part| part.shard.is_some_and(|shard| missing.contains(&shard)))
     });

@@ -1,4 +1,5 @@
-//! `run.json` and `timeline.json` of a merged run.
+//! Builds `run.json` and `timeline.json` of a run that is merged from several CI jobs. A *part* is one job's results
+//! for one target.
 
 use multibeam_ginkgo::report::GoTime;
 use multibeam_model::outcome::Verdict;
@@ -16,18 +17,19 @@ use super::sort::Target;
 /// A merged run, to which the targets are added one by one.
 #[derive(Clone, Debug)]
 pub struct Summary {
-    /// Its `run.json`.
+    /// The content of `run.json`.
     pub run: RunJson,
-    /// Its `timeline.json`.
+    /// The content of `timeline.json`.
     pub timeline: Timeline,
-    /// Each cluster: the position of its job, its name there, and its name here.
+    /// For each cluster: the index of its job, its name in that job, and its name in the merged run.
     pub clusters: Vec<(usize, String, String)>,
     has_several_targets: bool,
-    /// How many numbers of sessions are taken.
+    /// The first unused session number. A session is one Ginkgo run on one cluster.
     next_session: u32,
 }
 
-/// Gives the things of one part their names in the merged run. Most jobs have the same name for their cluster.
+/// Renames a part's clusters, processes, and attempts to be unique in the merged run. Most jobs use the same cluster
+/// name.
 struct PartRenamer {
     /// The directory of the target, if there are several.
     prefix: Option<String>,
@@ -37,7 +39,7 @@ struct PartRenamer {
 }
 
 impl Summary {
-    /// The run with this id that will have these targets; `None` if there are none.
+    /// Starts the summary of the merged run `id`; `None` if `targets` have no parts.
     #[must_use]
     pub fn new(id: &str, targets: &[Target<'_>]) -> Option<Self> {
         let parts = || targets.iter().flat_map(|target| &target.parts);
@@ -135,8 +137,8 @@ impl Summary {
         self.run.targets.push(merged);
     }
 
-    /// Makes the run incomplete if it has another number of targets. Nothing else shows that all jobs of a target
-    /// have left nothing.
+    /// Makes the run incomplete unless it has `expected` targets. Nothing else detects a target whose jobs all left no
+    /// results.
     pub fn expect_targets(&mut self, expected: usize) -> Option<String> {
         let names = Vec::from_iter(self.run.targets.iter().map(|target| &target.name));
         (names.len() != expected).then_some(())?;
@@ -149,7 +151,8 @@ impl Summary {
         Some(self.mark_incomplete(problem))
     }
 
-    /// Adds the jobs to the record, and makes the run incomplete if some of its targets have none.
+    /// Records which jobs contributed to each target. If an expected target has no job, marks the run incomplete and
+    /// returns the problem.
     #[doc(hidden)]
     pub fn check_expected_targets(
         &mut self,
@@ -213,7 +216,7 @@ impl Summary {
         }
     }
 
-    /// Takes over what a run says about itself and about one of its targets, except how that ended.
+    /// Copies a job's notes about its run and about one target, except the target's verdict.
     fn add_notes(
         &mut self,
         merged: &TargetJson,
@@ -241,7 +244,7 @@ impl Summary {
     }
 }
 
-/// Says that a target was sharded, and in what its shards differ.
+/// Notes that a target was sharded, and how the arguments of its shards differ.
 fn sharding_notes(used: &[&Part<'_>]) -> Vec<String> {
     let Some(shard) = used.first().and_then(|part| part.shard) else { return Vec::new() };
     let jobs = count(shard.count() as usize, "job");
@@ -303,7 +306,7 @@ fn add_part(merged: &mut TargetJson, mut source: TargetJson, renamer: &PartRenam
 
 impl PartRenamer {
     fn cluster(&self, name: &str) -> String {
-        // The cluster of a cell is often named after it.
+        // A matrix cell's cluster is often named after the cell, so avoid repeating the name.
         match self.prefix.as_deref().filter(|target| *target != name) {
             Some(target) if target.ends_with(&format!("-{name}")) => {
                 format!("{target}{}", self.suffix)
@@ -313,7 +316,7 @@ impl PartRenamer {
         }
     }
 
-    /// A name such as `s0p3`.
+    /// Renumbers the session in a process name such as `s0p3`.
     fn process(&self, name: &str) -> Option<String> {
         let (session, process_number) = name.strip_prefix('s')?.split_once('p')?;
         Some(format!(
@@ -322,7 +325,7 @@ impl PartRenamer {
         ))
     }
 
-    /// A name such as `t0g12#1`.
+    /// Replaces the target index in an attempt name such as `t0g12#1`.
     fn attempt(&self, name: &str) -> String {
         name.split_once('g').map_or_else(
             || name.to_owned(),

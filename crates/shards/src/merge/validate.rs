@@ -1,4 +1,5 @@
-//! Checks that the report of a shard has a result for each of its specs, and for no other.
+//! Checks that the report of a shard has a result for each of its specs, and for no other. A *part* is one CI job's
+//! results for a target, and the *division* assigns the specs to shards.
 
 use std::collections::BTreeMap;
 
@@ -10,20 +11,20 @@ use multibeam_results::TargetJson;
 
 use super::job::{Part, PartError};
 
-/// What Ginkgo says about a suite whose before-suite calls `Skip()`.
+/// The reason that Ginkgo reports when `BeforeSuite` calls `Skip()`.
 const SKIPPED_IN_BEFORE_SUITE: &str = "Suite skipped in BeforeSuite";
 
 /// The `report.json` of a part, without the output of its specs.
 #[derive(Clone, Debug)]
 pub struct Report {
-    /// What it says about the suite.
+    /// The suite header.
     pub suite: SuiteHeader,
-    /// Its specs and suite nodes, in its order.
+    /// The specs and suite nodes, in report order.
     pub specs: Vec<SpecSummary>,
 }
 
 impl Report {
-    /// Whether the before-suite has skipped all specs.
+    /// Whether `BeforeSuite` skipped all specs.
     pub(super) fn was_skipped_in_before_suite(&self) -> bool {
         self.suite
             .special_suite_failure_reasons
@@ -32,7 +33,7 @@ impl Report {
     }
 }
 
-/// The text by which the division of a part knows a spec.
+/// The name that identifies a spec in the part's division.
 pub(super) fn name_in_division(part: &Part<'_>, spec: &SpecSummary) -> String {
     let text = match_text(&spec.container_texts, &spec.leaf_text);
     match part.division_record {
@@ -44,7 +45,7 @@ pub(super) fn name_in_division(part: &Part<'_>, spec: &SpecSummary) -> String {
 /// Checks a report against the summary of its target, and against the division.
 ///
 /// # Errors
-/// What is wrong with it.
+/// The first inconsistency found.
 pub(super) fn validate_report(
     part: &Part<'_>,
     target: &TargetJson,
@@ -94,7 +95,7 @@ pub(super) fn validate_report(
             None => {}
         }
     }
-    // After an interrupt, Ginkgo skips specs without a word. Then the verdict says that something is wrong.
+    // After an interrupt, Ginkgo skips specs silently. The verdict already shows the problem then.
     let requires_all_results =
         target.verdict == Some(Verdict::Passed) && !report.was_skipped_in_before_suite();
     for (text, [selected, reports, results]) in counts_by_text {

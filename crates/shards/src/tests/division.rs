@@ -1,4 +1,4 @@
-//! For any suite and any number of shards.
+//! Tests of how suites are divided, for arbitrary suites and shard counts.
 
 use multibeam_ginkgo::admission::Admission;
 use multibeam_ginkgo::sample;

@@ -1,4 +1,4 @@
-//! Merging gives what one run would, and never passes when something is wrong.
+//! Tests that merging gives the same results as an unsharded run, and never passes with missing or invalid shards.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::record::{DivisionRecord, Record};
 use crate::shard::{LABEL, Shard};
 use crate::tests::suite::{catalog, duration, groups};
 
-/// What a job leaves.
+/// The simulated results of one job.
 #[derive(Clone, Debug)]
 struct JobOutput {
     job: Job,

@@ -1,4 +1,4 @@
-//! Made-up suites.
+//! Synthetic suites for the sharding tests.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Reads archives of Sonobuoy, whichever tool has written them, with the limits of `verify`.
+//! Reads archives in Sonobuoy's format, with the same size limits as `multibeam verify`.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -11,10 +11,10 @@ use multibeam_runner::Error;
 use multibeam_runner::files::{each_in_archive, write_creating_dirs};
 use serde_json::Value;
 
-/// The limit for all files together that sum up the results of an archive.
+/// The limit on the total size of an archive's summary files.
 const MAX_BYTES: usize = 256 << 20;
 
-/// What an archive says about its plugins and its cluster.
+/// The files of an archive that summarize its plugins and cluster, by path.
 pub(super) struct ArchiveSummaries(BTreeMap<String, Vec<u8>>);
 
 fn results_path(plugin: &str) -> String {
@@ -81,7 +81,7 @@ impl ArchiveSummaries {
 /// The names of the specs that have failed in an archive.
 ///
 /// # Errors
-/// When it cannot be read, or has no results of the plugin e2e.
+/// When the archive cannot be read, or has no results of the `e2e` plugin.
 pub fn failed_specs(archive: &Path) -> Result<Vec<String>, Error> {
     let results = ArchiveSummaries::read(archive)?.results("e2e")?;
     let failed = results.leaves().into_iter().filter(|test| test.has_failed());
@@ -96,7 +96,7 @@ pub(super) fn visit_archive_file(
 ) -> Result<bool, Error> {
     let mut exists = false;
     if archive.is_dir() {
-        // The name may be from the results, and links may lead anywhere.
+        // The name may come from untrusted results, and symlinks may point outside the directory.
         let canonical = |path: &Path| fs::canonicalize(path).ok();
         let is_inside =
             |path: &PathBuf| canonical(archive).is_some_and(|root| path.starts_with(root));
@@ -130,7 +130,7 @@ pub(super) fn unpack(archive: &Path, directory: &Path) -> Result<(), Error> {
     })
 }
 
-/// Passes each file of an archive to `visit`. No name leads out of the archive.
+/// Passes each file of an archive to `visit`. No file name escapes the archive's root.
 fn each_file(
     archive: &Path,
     visit: &mut dyn FnMut(&str, &mut dyn Read) -> io::Result<()>,

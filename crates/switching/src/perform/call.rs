@@ -1,4 +1,5 @@
-//! Starts the `multibeam` program with a translated command line, and prints the output of the commands that need no call.
+//! Runs the `multibeam` binary with a translated command line, and prints the output of commands that need no child
+//! process.
 
 use std::io::{self, Write};
 use std::os::fd::AsFd as _;
@@ -16,7 +17,7 @@ use tokio::process::{Child, Command};
 
 use crate::native::NativeCommand;
 
-/// A command that is asked to end if nobody waits for it any more.
+/// A child process that gets SIGTERM when it is dropped.
 struct TerminateOnDrop(Child);
 
 impl Drop for TerminateOnDrop {
@@ -27,7 +28,7 @@ impl Drop for TerminateOnDrop {
     }
 }
 
-/// Shows a command and calls it. Returns whether it has succeeded.
+/// Echoes a command and runs it. Returns whether it succeeded.
 pub(super) async fn echo_and_run(native: &NativeCommand, notices: &Notices) -> Result<bool, Error> {
     echo_command(native, notices);
     Ok(run_command(native, Stdio::inherit()).await?.is_some())
@@ -37,14 +38,14 @@ pub(super) fn echo_command(native: &NativeCommand, notices: &Notices) {
     notices.info(format_args!("+ {native}"));
 }
 
-/// Calls a command. Gives `None` if it has failed, and else its output if that is piped.
+/// Runs a command. Returns `None` if it fails, and otherwise its output, which is empty unless piped.
 pub(super) async fn run_command(
     native: &NativeCommand,
     output: Stdio,
 ) -> Result<Option<String>, Error> {
     let mut command = Command::from(Executable::running().command());
     command.arg0("multibeam").args(native.args()).envs(native.env.clone());
-    // These runs are always on this machine.
+    // Sonobuoy and Hydrophone commands always run locally, so ignore any configured coordinator.
     command.env_remove("MULTIBEAM_ENDPOINT").stdout(output);
     let completion = async {
         let (mut child, mut text) = (TerminateOnDrop(command.spawn()?), String::new());
@@ -62,21 +63,22 @@ pub(super) async fn run_command(
     Ok(status.success().then_some(text))
 }
 
-/// Whether nobody reads the output any more, as after `| head`.
+/// Whether the reader of standard output has exited, as after `| head`.
 pub(super) fn is_stdout_closed() -> bool {
     let stdout = io::stdout();
-    // Without a request, only errors and hang-ups are reported.
+    // With no events requested, `poll` reports only errors and hang-ups.
     let mut output = [PollFd::new(stdout.as_fd(), PollFlags::empty())];
     poll(&mut output, PollTimeout::ZERO).is_ok_and(|ready| ready > 0)
 }
 
-/// Prints a text, in which a CI runner finds no command. Returns `true`, for a command that has succeeded.
+/// Prints text, escaped so that CI runners do not interpret it as workflow commands. Returns `true`, the success value
+/// of a command.
 pub(super) fn print_escaped(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     print_verbatim(out, &escape_ci_commands(text))
 }
 
-/// Prints a text that has nothing from a cluster or a suite. Returns `true`, for a command that has succeeded. It is no
-/// error if the reader is gone, as with `| head`.
+/// Prints trusted text, which contains nothing from a cluster or a suite. Returns `true`, the success value of a
+/// command. A closed pipe, as with `| head`, is not an error.
 pub(super) fn print_verbatim(out: &mut dyn Write, text: &str) -> Result<bool, Error> {
     match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {

@@ -1,6 +1,8 @@
-//! The current run of a cluster. Sonobuoy and Hydrophone find it in the cluster. Here a link in the user's state directory
-//! leads to it, so that commands find it from any working directory. The link belongs to an address, at which there may be
-//! another cluster later. So the run also notes the identity of its cluster.
+//! Tracks the current run of a cluster: the run that commands such as `sonobuoy status` refer to.
+//!
+//! Sonobuoy and Hydrophone store that state in the cluster. Multibeam keeps a symlink in the user's state directory, so
+//! that commands find the run from any working directory. The link is keyed by the API server's address, which a new
+//! cluster may reuse, so the run also records its cluster's UID.
 
 use std::fs;
 use std::io;
@@ -33,30 +35,30 @@ use sha2::{Digest as _, Sha256};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, Tool};
 
-/// How long a cluster may take to say which one it is.
+/// The timeout for requests that identify a cluster.
 const IDENTITY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The file in the hidden directory of a run with the UID of its cluster.
 const CLUSTER_UID_FILE: &str = "cluster-uid";
 
-/// The file in the hidden directory of a run that says that it was started without the plugin `systemd-logs`. A script may
-/// take any plugin that has passed for its own.
+/// A marker file in a run's hidden directory: the run was started without the `systemd-logs` plugin. The run's archive
+/// must then omit that plugin, because a script may read any plugin's `passed` status as the result of its tests.
 pub(super) const NO_JOURNALS_MARKER: &str = "no-systemd-logs";
 
-/// The namespaces in a snapshot, and the largest such file that is read.
+/// The namespace list in a cluster snapshot, and the size limit for reading it.
 const NAMESPACES_FILE: &str = "resources/cluster/core_v1_namespaces.json";
 const MAX_NAMESPACES_BYTES: usize = 64 << 20;
 
-/// The link to the current run of a place.
+/// The symlink to the current run for one tool, cluster, and namespace.
 pub(super) struct CurrentRunLink {
     link: PathBuf,
-    /// The directory for new runs. It is not `./results`, which scripts make for themselves.
+    /// The directory for new runs. It is not `./results`, which scripts create for their own use.
     pub(super) results: PathBuf,
     pub(super) tool: Tool,
     notices: Notices,
 }
 
-/// The run that the link of a [`CurrentRunLink`] leads to.
+/// The run that a [`CurrentRunLink`] points to.
 pub(super) struct CurrentRun {
     pub(super) directory: RunDirectory,
     notices: Notices,
@@ -80,7 +82,7 @@ pub(super) fn cluster_error(error: &ClusterError) -> Error {
     Error::environment(strip_cluster_prefix(error, ""))
 }
 
-/// Forgets the current run of a place, unless it is in progress.
+/// Removes the link to the current run of `scope`, unless that run is in progress.
 pub(crate) fn forget_ended_run(scope: &CurrentRunScope, notices: &Notices) {
     let Ok(current) = CurrentRunLink::at_address(scope, notices) else { return };
     let Some(run) = current.get().filter(|run| !run.is_in_progress()) else { return };
@@ -94,7 +96,8 @@ pub(crate) fn forget_ended_run(scope: &CurrentRunScope, notices: &Notices) {
 }
 
 impl CurrentRunLink {
-    /// Finds the link, and forgets a run of an earlier cluster at this address. The run of a cluster that is down stays.
+    /// Finds the link, and forgets a run that tested an earlier cluster at this address. If the cluster is down, the
+    /// run is kept.
     pub(super) async fn for_cluster(
         scope: &CurrentRunScope,
         notices: &Notices,
@@ -108,7 +111,7 @@ impl CurrentRunLink {
                 notices
                     .warn(format_args!("this is the last run at the cluster's address: {error}"));
             }
-            // A new cluster refuses the kubeconfig of the old one.
+            // The cluster may have been recreated, and now reject the old kubeconfig.
             Err(error) => {
                 let path = run.directory.path().display();
                 return Err(cluster_error(&error)
@@ -189,7 +192,8 @@ impl CurrentRunLink {
 }
 
 impl CurrentRun {
-    /// The UID of kube-system in its cluster. Runs of earlier releases have it only in their snapshot.
+    /// The UID of the `kube-system` namespace in the run's cluster. Runs of earlier releases have it only in their
+    /// snapshot.
     fn cluster_uid(&self) -> Option<String> {
         read_text(&self.directory.hidden().join(CLUSTER_UID_FILE)).ok().or_else(|| {
             let mut snapshots = fs::read_dir(self.directory.path().join(SNAPSHOTS_DIR)).ok()?;
@@ -209,7 +213,7 @@ impl CurrentRun {
         NativeCommand::new(&[command, &self.directory.name(), "--results", &results])
     }
 
-    /// Whether a program works on the run.
+    /// Whether a process is working on the run.
     pub(super) fn is_in_progress(&self) -> bool {
         is_under_way(&self.directory)
     }
@@ -218,7 +222,7 @@ impl CurrentRun {
         wait_until_written(&self.directory).await;
     }
 
-    /// The status of the run's suite, as long as its program serves that.
+    /// The live status of the suite, while the run's process serves it.
     pub(super) async fn status(&self) -> Option<RunStatus> {
         match RunAccess::in_directory(self.directory.clone(), &self.notices)
             .await
@@ -242,7 +246,7 @@ impl CurrentRun {
         targets.map(|entry| entry.path()).flat_map(target_plugins).collect()
     }
 
-    /// The results of the run. It is an error if the run has not reached its end.
+    /// The results of the run. Fails if the run has not ended.
     pub(super) fn results(&self) -> Result<RunResults, Error> {
         let results = RunResults::of(self.directory.path());
         results.filter(|results| results.summary.ended.is_some()).ok_or_else(|| {
@@ -254,7 +258,7 @@ impl CurrentRun {
     }
 }
 
-/// The archive of a run that has ended, and the name that Sonobuoy would give it. It is made when it is first needed.
+/// The path of a finished run's archive, and the name that Sonobuoy would give it. The archive is created on first use.
 pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), Error> {
     let no_target = || Error::input("the run has no target");
     let target = results.summary.targets.first().ok_or_else(no_target)?;
@@ -262,7 +266,7 @@ pub(super) fn ensure_archive(results: &RunResults) -> Result<(PathBuf, String), 
     let directory = results.directory.join("sonobuoy");
     let path = directory.join(format!("{}.tar.gz", target.dir));
     let modified_at = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
-    // A resumed run has a newer summary.
+    // Also recreate an archive that is older than `run.json`, as after a resume.
     if modified_at(&path) <= modified_at(&RunDirectory::at(&results.directory).summary()) {
         let has_journals =
             !RunDirectory::at(&results.directory).hidden().join(NO_JOURNALS_MARKER).exists();

@@ -1,4 +1,4 @@
-//! Carries out `sonobuoy delete` and `hydrophone --cleanup`: ends the current run, and removes its namespaces.
+//! `sonobuoy delete` and `hydrophone --cleanup`: cancels the current run, and deletes its namespaces.
 
 use std::io::Write;
 use std::time::Duration;
@@ -15,10 +15,11 @@ use super::current::{CurrentRun, CurrentRunLink, cluster_error, connect};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, Tool, Wait};
 
-/// How often to look whether namespaces are gone.
+/// How often to check for terminating namespaces.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Ends the current run, deletes its namespaces, and forgets it. With `all`, also cleans the cluster.
+/// Ends the current run, deletes its namespaces, and stops tracking it. With `all` (the flag `--all`), also runs
+/// `multibeam clean`.
 pub(super) async fn delete(
     scope: &CurrentRunScope,
     all: bool,
@@ -60,17 +61,18 @@ pub(super) async fn delete(
             None
         }
     };
-    // Cleaning removes what may keep a namespace from going, such as an API without a server.
+    // Clean before waiting: leftovers such as an APIService without a backend can block the deletion of namespaces.
     let mut is_clean = !all || run_multibeam_clean(scope, false, notices).await?;
     if let Some((cluster, wait)) = cluster.as_ref().zip(wait.as_ref()) {
         wait_for_deletion(cluster, &run_link, wait.limit, notices).await?;
-        // What was left may have gone with the namespaces.
+        // The remaining leftovers may have been deleted with the namespaces.
         is_clean = is_clean || run_multibeam_clean(scope, false, notices).await?;
     }
     if !is_clean {
         return Ok(false);
     }
-    // Scripts look for the word "deleted". Sonobuoy has it in its output if it waits, and else in its log.
+    // Scripts look for the word "deleted". Sonobuoy prints it on standard output with `--wait`, and in its log
+    // otherwise.
     let has_output = scope.tool == Tool::Sonobuoy && wait.is_some_and(|wait| !wait.is_silent);
     if has_output && (all || run.is_some()) {
         return print_escaped(out, "The run and its namespaces have been deleted\n");
@@ -95,7 +97,7 @@ pub(super) async fn preview(
     Ok(!all || run_multibeam_clean(scope, true, notices).await?)
 }
 
-/// Cancels a run, and returns whether it is over.
+/// Cancels a run, and returns whether it has ended.
 async fn cancel_and_wait(run: &CurrentRun, notices: &Notices) -> Result<bool, Error> {
     if echo_and_run(&run.native_command("cancel"), notices).await? {
         run.wait_until_finished().await;
@@ -103,7 +105,7 @@ async fn cancel_and_wait(run: &CurrentRun, notices: &Notices) -> Result<bool, Er
     Ok(!run.is_in_progress())
 }
 
-/// Deletes the namespaces that a run has left. It deletes them itself unless it is killed.
+/// Deletes a run's remaining namespaces. A run deletes them itself unless it is killed.
 async fn delete_namespaces(cluster: &Cluster, run: &str) -> Result<(), ClusterError> {
     for namespace in ManagedNamespace::list(cluster).await? {
         if namespace.run.as_deref() == Some(run) && !namespace.is_terminating {
@@ -113,6 +115,7 @@ async fn delete_namespaces(cluster: &Cluster, run: &str) -> Result<(), ClusterEr
     Ok(())
 }
 
+/// Runs `multibeam clean`. A non-default namespace suggests a shared cluster, so the command is then only a dry run.
 async fn run_multibeam_clean(
     scope: &CurrentRunScope,
     dry_run: bool,
@@ -128,7 +131,7 @@ async fn run_multibeam_clean(
     echo_and_run(&clean, notices).await
 }
 
-/// Waits for the terminating namespaces of this user's runs, also of those that an earlier `delete` has forgotten.
+/// Waits for the terminating namespaces of this user's runs, including runs that an earlier `delete` has forgotten.
 async fn wait_for_deletion(
     cluster: &Cluster,
     run_link: &CurrentRunLink,

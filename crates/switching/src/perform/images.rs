@@ -1,4 +1,5 @@
-//! `sonobuoy images`. A directory in the cache stands in for the images of the local docker.
+//! Implements `sonobuoy images`, which lists, pulls, and pushes the suite's images. A cache directory replaces Docker's
+//! local image store.
 
 use std::fs;
 use std::io::{self, Write};
@@ -23,6 +24,8 @@ pub(super) async fn cluster_version(scope: &CurrentRunScope) -> Result<String, E
     identify.await.map(|identity| identity.git_version).map_err(|error| cluster_error(&error))
 }
 
+/// Runs a subcommand of `sonobuoy images`, and returns whether it succeeded. `LIST` and `REPO` are the environment
+/// variables that redirect the suite's image pulls.
 pub(super) async fn run_task(
     task: Images,
     release: Option<String>,
@@ -51,7 +54,7 @@ pub(super) async fn run_task(
         "powerpc64" => "ppc64le",
         same => same,
     };
-    // As with docker.
+    // Like Docker, copy only this host's architecture.
     native.add_flag("platform", [format!("linux/{architecture}")]);
     if pull_dir.is_dir() && task != Images::Pull {
         native.add_flag("from", [pull_dir.to_string_lossy()]);
@@ -83,7 +86,7 @@ pub(super) async fn run_task(
             let name = format!("kubernetes_e2e_images_{release}.tar");
             native.words.push(name.clone());
             echo_command(&native, notices);
-            // Scripts take the output for the name of the file.
+            // Scripts read the file name from standard output, so the child's output goes to the notices.
             let Some(output) = call::run_command(&native, std::process::Stdio::piped()).await?
             else {
                 return Ok(false);

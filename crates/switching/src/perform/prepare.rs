@@ -1,4 +1,4 @@
-//! What Sonobuoy and Hydrophone do by themselves before a run, and `multibeam run` leaves to its user.
+//! Steps that Sonobuoy and Hydrophone take automatically before a run, but `multibeam run` does not.
 
 use std::io::Write as _;
 
@@ -12,7 +12,8 @@ use tempfile::NamedTempFile;
 
 use crate::native::{NativeCommand, REGISTRY_ENV, without_credentials};
 
-/// Replaces each URL of a plugin by a file. A run that has started no longer needs the files.
+/// Downloads each `--plugin` URL to a temporary file, and substitutes its path. The files can be dropped once the run
+/// has started.
 pub(super) async fn download_plugins(
     native: &mut NativeCommand,
     notices: &Notices,
@@ -36,8 +37,8 @@ pub(super) async fn download_plugins(
     Ok(files)
 }
 
-/// Fetches the suite, and moves the run into pods if the registry does not give it to this machine. The nodes may have
-/// its image, or a mirror or a login of their own. `version` is that of the cluster.
+/// Fetches the suite, and falls back to `--in-cluster` if this machine cannot pull it. The nodes may have the image
+/// cached, or have their own mirror or credentials. `version` is the cluster's version.
 pub(super) async fn fetch_suite_or_use_pods(
     native: &mut NativeCommand,
     version: &str,
@@ -50,7 +51,7 @@ pub(super) async fn fetch_suite_or_use_pods(
     let registry_var = native.env.iter().find(|(name, _)| *name == REGISTRY_ENV);
     let source = suite_source(registry_var.map(|(_, registry)| registry.as_str()));
     let release = release_of(native.value_of("suite").unwrap_or(version));
-    // The run itself reports all other problems.
+    // Return silently here, because the run itself reports an invalid source or release.
     let (Ok(source @ SuiteSource::Registry(_)), Some(release)) = (source, release) else { return };
     if let Err(
         error @ (ImageError::Unreachable { .. }

@@ -1,4 +1,4 @@
-//! `sonobuoy results`, with the lines that scripts look for.
+//! Implements `sonobuoy results`: prints the content of a results archive in Sonobuoy's formats, which scripts parse.
 
 use std::fmt::Write as _;
 use std::io::{self, Write};
@@ -21,7 +21,7 @@ pub(super) fn show(query: &ResultsQuery, out: &mut dyn Write) -> Result<bool, Er
         Some(plugin) => vec![plugin.clone()],
         None => [summaries.plugins()?, vec![HEALTH_PLUGIN.to_owned()]].concat(),
     };
-    // What is wrong with one plugin does not hide the others.
+    // An error in one plugin must not hide the other plugins.
     let mut result = Ok(true);
     for (index, plugin) in plugins.iter().enumerate() {
         if index > 0 {
@@ -98,7 +98,8 @@ fn report(item: &Item) -> String {
     text
 }
 
-/// Prints each test as JSON, and the content of each item that stands for a file. `parents` are the names of its parents.
+/// Prints each test as JSON, and the content of each item that refers to a file. `parents` has the names of the item's
+/// ancestors.
 fn print_details(
     item: &Item,
     parents: &[&str],

@@ -1,4 +1,4 @@
-//! Carries out `run`, `wait`, `logs`, and `retrieve` of Sonobuoy, and the runs of Hydrophone.
+//! Implements Sonobuoy's `run`, `wait`, `logs`, and `retrieve`, and Hydrophone's runs.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -24,6 +24,7 @@ use super::prepare::{download_plugins, fetch_suite_or_use_pods};
 use crate::native::NativeCommand;
 use crate::request::{CurrentRunScope, Tool, Wait};
 
+/// Starts a run in the background, and makes it the current run: the one that later commands for this cluster refer to.
 pub(super) async fn start(
     scope: &CurrentRunScope,
     mut native: NativeCommand,
@@ -32,7 +33,7 @@ pub(super) async fn start(
     notices: &Notices,
 ) -> Result<bool, Error> {
     let run_link = &CurrentRunLink::at_address(scope, notices)?;
-    // If this run does not start, nobody may take the results of the last one for its own.
+    // Forget the previous run first. If the new run fails to start, a script must not retrieve the old results instead.
     if run_link.get().is_none_or(|run| !run.is_in_progress()) {
         run_link.forget()?;
     }
@@ -48,7 +49,7 @@ pub(super) async fn start(
     let downloads = download_plugins(&mut native, notices).await?;
     fetch_suite_or_use_pods(&mut native, &version.suite_release().unwrap_or_default(), notices)
         .await;
-    // A dry run is always detached, and has a place of its own.
+    // A dry run is always detached, and uses a separate results directory.
     let is_dry_run = native.is_dry_run();
     let results = if is_dry_run { dry_runs_dir(notices) } else { run_link.results.clone() };
     native.words.extend(is_dry_run.then(|| "--detach".to_owned()));
@@ -113,7 +114,7 @@ pub(super) async fn wait(
         notices.warn("the run is incomplete");
     }
     let Some(directory) = &options.output_dir else {
-        // Sonobuoy's scripts go on to fetch the results of failed tests.
+        // As in Sonobuoy, failed tests do not fail the command, because scripts fetch the results next.
         return Ok(conclusion.is_complete());
     };
     fs::create_dir_all(directory).map_err(|error| write_error(directory, error))?;
@@ -128,6 +129,8 @@ pub(super) async fn wait(
     Ok(conclusion.has_passed())
 }
 
+/// Prints the current run's log. Dry runs and plugin-only runs have no ledger (the record of spec results), so their
+/// logs come from result files.
 pub(super) async fn logs(
     run_link: &CurrentRunLink,
     follow: bool,
@@ -144,13 +147,13 @@ pub(super) async fn logs(
     native.words.extend(follow.then(|| "--follow".to_owned()));
     let has_succeeded = call::run_command(&native, Stdio::inherit()).await?.is_some();
     if follow && has_succeeded && !call::is_stdout_closed() {
-        // The log has ended, and the next command of a script fetches the results.
+        // Wait for the result files too, because a script's next command fetches them.
         run.wait_until_finished().await;
     }
     Ok(has_succeeded)
 }
 
-/// Prints the suite's log of a run without a ledger. Among such runs, only a dry one has a suite.
+/// Prints the suite's log from the result files of a dry run. Prints nothing for a run that has only plugins.
 fn print_dry_run_log(run: &CurrentRun, out: &mut dyn Write) -> Result<(), Error> {
     let Some(run_results) = RunResults::of(run.directory.path()) else { return Ok(()) };
     for target in run_results.summary.targets.iter().filter(|target| target.suite.is_some()) {
@@ -161,7 +164,7 @@ fn print_dry_run_log(run: &CurrentRun, out: &mut dyn Write) -> Result<(), Error>
     Ok(())
 }
 
-/// Prints what the pods of plugins that have ended have printed.
+/// Prints the pod logs of finished plugins.
 fn print_plugin_logs(run: &CurrentRun, out: &mut dyn Write) -> Result<bool, Error> {
     for (directory, plugin) in run.plugins() {
         for node in plugin.pods.iter().map(|pod| &pod.node) {

@@ -1,4 +1,4 @@
-//! Carries out `sonobuoy status`: shows the current run as the table or the JSON that scripts expect of Sonobuoy.
+//! `sonobuoy status`: shows the current run in Sonobuoy's table or JSON format, which scripts parse.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -53,7 +53,7 @@ struct Progress {
     node: &'static str,
     msg: &'static str,
     total: usize,
-    /// The specs that have ended, without those that have failed.
+    /// The number of finished specs, excluding failed ones.
     completed: usize,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     failures: Vec<String>,
@@ -84,7 +84,7 @@ pub(super) async fn show(
 }
 
 async fn plugins_in_progress(run: &CurrentRun) -> Vec<Plugin> {
-    // While plugins run, nobody serves the suite that has ended.
+    // While plugins run, the finished suite has no live status, so it is read from the result files.
     let stored_status = || {
         let summary = RunResults::of(run.directory.path())?.summary;
         summary.targets.iter().any(|target| target.suite.is_some()).then(|| status_of(&summary))
@@ -205,7 +205,7 @@ fn table(status: &Status, show_all: bool) -> String {
         String::from_iter(row.iter().zip(widths).map(|(cell, width)| format!("{cell:>width$}")))
             + "\n"
     };
-    // Scripts look for the first words.
+    // Scripts match the start of these sentences, so keep Sonobuoy's wording there.
     let footer = match status.status {
         RUNNING => "Sonobuoy is still running (Multibeam does the work).",
         COMPLETE => {

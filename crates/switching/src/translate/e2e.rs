@@ -1,5 +1,5 @@
-//! Sonobuoy and Hydrophone set variables for the conformance image, whose entry point makes Ginkgo's command line of them.
-//! This module makes a command line of `multibeam run` of them instead.
+//! Translates the conformance image's `E2E_*` variables into a `multibeam run` command line. Sonobuoy and Hydrophone
+//! set these variables, and the image's entry point builds Ginkgo's command line from them.
 
 use std::collections::BTreeMap;
 
@@ -16,11 +16,11 @@ pub(super) const PARALLEL: &str = "E2E_PARALLEL";
 pub(super) const PROVIDER: &str = "E2E_PROVIDER";
 pub(super) const DRY_RUN: &str = "E2E_DRYRUN";
 
-/// Variables that the entry point reads for itself.
+/// Variables that only the image's entry point uses.
 const NO_EFFECT_VARIABLES: [&str; 4] =
     ["E2E_USE_GO_RUNNER", "E2E_VERBOSITY", "RESULTS_DIR", "KUBECONFIG"];
 
-/// Flags of the suite that name something in the tool's pod.
+/// Suite flags whose values are paths or URLs inside Sonobuoy's or Hydrophone's pod. They have no effect here.
 const POD_FLAGS: [&str; 3] = ["progress-report-url", "report-dir", "repo-root"];
 
 /// Flags of Ginkgo that select specs.
@@ -29,18 +29,18 @@ const FILTERS: [&str; 5] = ["focus", "skip", "label-filter", "focus-file", "skip
 /// How the conformance image would be run.
 #[derive(Debug)]
 pub(super) struct E2eSettings {
-    /// What selects the specs, as far as the variables do not.
+    /// The spec selection, unless the variables override it.
     pub(super) mode: Mode,
     pub(super) env: BTreeMap<String, String>,
     /// The release; without one, that of the cluster.
     pub(super) release: Option<String>,
-    /// Another image than the official one.
+    /// A custom image that replaces the official one.
     pub(super) image: Option<String>,
     pub(super) ginkgo_args: Vec<String>,
     pub(super) suite_args: Vec<String>,
 }
 
-/// The registry and the release of a copy of the official image.
+/// The registry and release, if `image` is the official conformance image or a mirror of it.
 pub(super) fn parse_conformance_image(image: &str) -> Option<(&str, String)> {
     let (registry, tag) = image.rsplit_once("/conformance:")?;
     let host = registry.split('/').next()?;
@@ -98,7 +98,7 @@ impl E2eSettings {
             }
         }
 
-        // For the image, every value of the variable is true.
+        // The image treats any non-empty value of the variable as true.
         let has_switch = take_switch(&mut args, &DRY_RUN_FLAGS) == Some(true);
         let is_dry_run = self.take_env(DRY_RUN).is_some() || has_switch;
         args.extend(is_dry_run.then(|| format!("--{}", DRY_RUN_FLAGS[0])));
@@ -111,7 +111,7 @@ impl E2eSettings {
         match self.image.as_deref().map(|image| (image, parse_conformance_image(image))) {
             None => native.add_flag("suite", &self.release),
             Some((_, Some((registry, release)))) => {
-                // --registry would also move the images of the specs.
+                // Use the variable, because `--registry` would also change where the specs pull their images from.
                 native.env.push((REGISTRY_ENV, registry.to_owned()));
                 native.add_flag("suite", [release]);
             }
@@ -133,7 +133,8 @@ impl E2eSettings {
         Ok(NativeCommand { suite_args: args, ..native })
     }
 
-    /// Selects the specs that the image would. `has_filters` says that the suite's arguments select as well.
+    /// Adds the flags that select the same specs as the conformance image would. `has_filters` is true if the suite's
+    /// arguments also filter specs.
     fn add_selection_flags(
         &mut self,
         native: &mut NativeCommand,
@@ -145,7 +146,7 @@ impl E2eSettings {
         let non_empty = |value: String| Vec::from_iter((!value.is_empty()).then_some(value));
         let focus = self.env.remove(FOCUS).map_or_else(|| self.mode.focus(), non_empty);
         let mut skip = self.env.remove(SKIP).map_or_else(|| self.mode.skip(), non_empty);
-        // The image has this focus if nobody sets one.
+        // This is the image's default focus.
         let focus = if focus.is_empty() { conformance } else { focus };
         if !has_filters && focus == self.mode.focus() && skip == self.mode.skip() {
             return native.add_flag("mode", [self.mode.name()]);
@@ -166,7 +167,8 @@ pub(super) fn flag_name(arg: &str) -> &str {
     arg.trim_start_matches('-').split('=').next().unwrap_or_default()
 }
 
-/// Arguments in which `--flag value` has become `--flag=value`. Neither Ginkgo nor the suite gets anything but flags.
+/// Rewrites `--flag value` as `--flag=value`. This is safe, because neither Ginkgo nor the suite gets positional
+/// arguments.
 fn join_flag_values(args: Vec<String>) -> Vec<String> {
     let mut flags: Vec<String> = Vec::new();
     for arg in args {

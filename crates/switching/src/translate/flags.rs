@@ -1,24 +1,24 @@
-//! Command lines as Go's pflag reads them: flags anywhere, `--flag=false`, and the last value counts.
+//! Parses command lines as Go's pflag does: flags may appear anywhere, `--flag=false` is allowed, and the last value
+//! wins.
 //!
-//! A translation takes the flags that it understands. What is left at its end is refused.
+//! A translator consumes the flags that it understands. Any flag that remains is rejected.
 
 use multibeam_runner::Error;
 use multibeam_text::list;
 
-/// How a tool's flags are written. Any other flag needs a value.
+/// The flag syntax of a tool.
 pub(super) struct Syntax {
-    /// Flags that can stand alone, and the value that they have then.
+    /// Flags that need no value, each with its implied value. All other flags need one.
     pub(super) switches: &'static [(&'static str, &'static str)],
-    /// The long name of a letter, by the words before it.
+    /// Maps a short flag to its long name, given the positional arguments before it.
     pub(super) short: fn(&[String], char) -> Option<&'static str>,
 }
 
 /// A command line.
 #[derive(Debug, Default)]
 pub(super) struct Flags {
-    /// What is not a flag.
     pub(super) positional: Vec<String>,
-    /// The flags that nobody has taken yet, in their order. The value of the last one may be missing.
+    /// The flags that have not been consumed, in order. The last one may lack its value.
     remaining: Vec<(String, Option<String>)>,
     without_effect: Vec<String>,
     pub(super) notes: Vec<String>,
@@ -61,7 +61,7 @@ impl Flags {
         Ok(flags)
     }
 
-    /// Adds a value that those of the command line replace.
+    /// Sets a flag's values, unless the command line has that flag.
     pub(super) fn default_to(&mut self, name: &str, values: Vec<String>) {
         if !self.has(name) {
             self.remaining
@@ -86,11 +86,12 @@ impl Flags {
         self.take_all(&[name]).into_iter().map(|(_, value)| value).collect()
     }
 
-    /// Takes the last value of a flag. An empty one is none.
+    /// Takes the last value of a flag. An empty value counts as absent.
     pub(super) fn take_value(&mut self, name: &str) -> Option<String> {
         self.take_values(name).pop().filter(|value| !value.is_empty())
     }
 
+    /// Consumes a boolean flag. An absent flag is false.
     pub(super) fn take_bool(&mut self, name: &str) -> Result<bool, Error> {
         match self.take_value(name).as_deref() {
             None | Some("0" | "f" | "F" | "false" | "False" | "FALSE") => Ok(false),
@@ -105,7 +106,7 @@ impl Flags {
         self.take_value(name).map(read).transpose()
     }
 
-    /// Takes flags that mean nothing here.
+    /// Takes flags that have no effect in Multibeam, and records them for a note.
     pub(super) fn take_without_effect(&mut self, names: &[&str]) {
         for (name, _) in self.take_all(names) {
             self.note_no_effect(format!("--{name}"));
@@ -118,12 +119,12 @@ impl Flags {
         }
     }
 
-    /// Refuses a flag that would change what happens.
+    /// Fails if this unsupported flag is present.
     pub(super) fn reject_if_present(&self, name: &str, hint: &str) -> Result<(), Error> {
         if self.has(name) { Err(unsupported(&format!("--{name}"), hint)) } else { Ok(()) }
     }
 
-    /// Ends a translation, and returns the notes for the user. A flag that nobody has taken is an error.
+    /// Finishes a translation, and returns the notes for the user. An unconsumed flag is an error.
     pub(super) fn finish(mut self) -> Result<Vec<String>, Error> {
         match self.remaining.first() {
             Some((name, Some(_))) => return Err(Error::input(format!("unknown flag --{name}"))),

@@ -1,4 +1,4 @@
-//! Translates `sonobuoy gen plugin`: makes the YAML definition of a plugin from flags.
+//! Translates `sonobuoy gen plugin`: generates a plugin's YAML definition from flags.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -85,7 +85,8 @@ fn config_map(
     flags.take_values("configmap").into_iter().map(entry).collect()
 }
 
-/// The plugin's `podSpec`, or null. As in Sonobuoy, a node selector alone replaces the whole default.
+/// The plugin's `podSpec`, or null. As in Sonobuoy, `--node-selector` without `--show-default-podspec` yields a spec
+/// with none of the default fields.
 fn pod_spec(flags: &mut Flags, is_daemon_set: bool) -> Result<Value, Error> {
     let mut spec = Value::Null;
     if flags.take_bool("show-default-podspec")? {

@@ -39,7 +39,7 @@ const SYNTAX: Syntax = Syntax {
     },
 };
 
-/// The flags that its configuration file can set as well, with keys such as `outputDir`.
+/// The flags that Hydrophone's configuration file can also set, with keys such as `outputDir`.
 const CONFIG_FILE_FLAGS: [&str; 11] = [
     "conformance-image",
     "dry-run",
@@ -65,13 +65,13 @@ const NO_EFFECT_FLAGS: [&str; 5] = [
 /// From this verbosity on, Ginkgo is verbose.
 const MIN_VERBOSE_LEVEL: u32 = 6;
 
-/// How long `--cleanup` waits until namespaces are gone.
+/// How long `--cleanup` waits for the namespaces to be deleted.
 const DELETION_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
-/// Translates the arguments of `hydrophone`. `read` gives the text of a configuration file, and `home` stands for `~`.
+/// Translates the arguments of `hydrophone`. `read` loads a configuration file, and `home` replaces `~`.
 ///
 /// # Errors
-/// When they are wrong, or ask for something that Multibeam cannot do.
+/// When the arguments are invalid or unsupported.
 pub fn hydrophone(
     args: &[String],
     home: &str,
@@ -153,7 +153,7 @@ fn parse_action(flags: &mut Flags, scope: &CurrentRunScope) -> Result<Action, Er
 
 fn parse_e2e_settings(flags: &mut Flags) -> Result<E2eSettings, Error> {
     let mut e2e = E2eSettings::new(Mode::CertifiedConformance);
-    // Conformance is the default, so the flag only has to be taken.
+    // Conformance is the default, so the flag only has to be consumed.
     flags.take_bool("conformance")?;
     let variables =
         [("focus", FOCUS), ("skip", SKIP), ("test-repo-list", LIST), ("test-repo", REPO)];
@@ -172,7 +172,7 @@ fn parse_e2e_settings(flags: &mut Flags) -> Result<E2eSettings, Error> {
         let values = flags.take_values(name);
         let items =
             values.iter().flat_map(|value| value.split(',')).filter(|item| !item.is_empty());
-        // What follows a comma and is no flag is more of the value before it.
+        // An item that is not a flag continues the previous value, which contained a comma.
         items.fold(Vec::<String>::new(), |mut args, item| {
             match args.last_mut().filter(|_| !item.starts_with('-')) {
                 Some(last) => *last += &format!(",{item}"),
@@ -204,7 +204,7 @@ fn apply_config_file(flags: &mut Flags, text: &str) -> Result<(), Error> {
             .map_or_else(|| vec![text(value)], |items| items.iter().map(text).collect());
         match supported.find(|flag| flag.replace('-', "").eq_ignore_ascii_case(key)) {
             Some(flag) => flags.default_to(flag, values),
-            // Hydrophone does not read it either.
+            // Hydrophone ignores unknown keys too.
             None => flags.note_no_effect(format!("the key {key}")),
         }
     }

@@ -79,7 +79,7 @@ const SYNTAX: Syntax = Syntax {
     },
 };
 
-/// The flags of Sonobuoy's own log, which every command takes. Its help hides those of Go's klog.
+/// Sonobuoy's logging flags, which every command accepts. They include klog's flags, which its help hides.
 const LOG_FLAGS: [&str; 14] = [
     "add_dir_header",
     "alsologtostderr",
@@ -97,14 +97,14 @@ const LOG_FLAGS: [&str; 14] = [
     "vmodule",
 ];
 
-/// How many minutes `delete --wait` waits.
+/// The time limit of `delete --wait` without a value.
 const DELETE_WAIT_MINUTES: u32 = 60;
 
 /// The commands that are translated.
 const COMMANDS: [&str; 10] =
     ["delete", "gen", "help", "images", "logs", "results", "retrieve", "run", "status", "wait"];
 
-/// Commands that are not translated, and what to use.
+/// Unsupported commands, each with a hint at the alternative.
 const UNSUPPORTED_COMMANDS: [(&str, &str); 7] = [
     ("e2e", "`multibeam list` lists the specs of a release"),
     (
@@ -118,11 +118,10 @@ const UNSUPPORTED_COMMANDS: [(&str, &str); 7] = [
     ("query", "`multibeam doctor --snapshot DIR` takes a snapshot"),
 ];
 
-/// Translates the arguments of `sonobuoy`. `working_dir` is the working directory, and `failed_specs` gives the names of the specs
-/// that failed in an archive.
+/// Translates the arguments of `sonobuoy`. `failed_specs` returns the names of the failed specs in an archive.
 ///
 /// # Errors
-/// When they are wrong, or ask for something that Multibeam cannot do.
+/// When the arguments are invalid or unsupported.
 pub fn sonobuoy(
     args: &[String],
     working_dir: &Path,
@@ -134,7 +133,7 @@ pub fn sonobuoy(
         .map(|translated| translated.request)
 }
 
-/// Like [`sonobuoy`], but also keeps how `delete` waits. `read` gives the text of a file for `--configmap`.
+/// Like [`sonobuoy`], but also returns the wait options of `delete`. `read` loads a file for `--configmap`.
 pub(crate) fn translate_sonobuoy(
     args: &[String],
     working_dir: &Path,
@@ -151,7 +150,7 @@ pub(crate) fn translate_sonobuoy(
     flags.take_without_effect(&LOG_FLAGS);
     let mut deletion_wait = None;
     let action = match positional {
-        // A flag may have taken the command for its value.
+        // A flag may have consumed the command as its value.
         [] if !wants_help => {
             flags.finish()?;
             return Err(Error::input("expected a command, got only flags and their values")
@@ -174,13 +173,14 @@ pub(crate) fn translate_sonobuoy(
         Ok(_) if wants_help => {
             (Action::Print(HELP.to_owned()), flags.finish().map(|_| Vec::new())?)
         }
-        // Who asks for help need not know yet what the command expects.
+        // With `--help`, missing or invalid arguments are not an error.
         Err(_) if wants_help => (Action::Print(HELP.to_owned()), Vec::new()),
         action => (action?, flags.finish()?),
     };
     Ok(Translation { request: Request { action, place: scope, notes }, deletion_wait })
 }
 
+/// Takes the flags that identify the run that a command refers to: kubeconfig, context, and namespace.
 fn take_scope(flags: &mut Flags) -> CurrentRunScope {
     CurrentRunScope {
         tool: Tool::Sonobuoy,
@@ -190,8 +190,8 @@ fn take_scope(flags: &mut Flags) -> CurrentRunScope {
     }
 }
 
-/// Where a command line that cannot be translated was meant to start a run. No other flag is looked at, because an
-/// unknown one may or may not have a value.
+/// Extracts the kubeconfig, context, and namespace from a `run` command line that could not be translated. Other flags
+/// are not parsed, because an unknown flag may or may not take a value.
 pub(crate) fn scope_of_run(args: &[String]) -> Option<CurrentRunScope> {
     const SCOPE_FLAGS: [&str; 4] = ["--kubeconfig", "--context", "--namespace", "-n"];
     let (mut scope_args, mut command, mut args) = (Vec::new(), None, args.iter());
@@ -270,7 +270,7 @@ fn translate_results(flags: &mut Flags, archive: &str) -> Result<Action, Error> 
         Some("detailed") => ResultsMode::Detailed,
         Some("dump") => ResultsMode::Dump,
         Some("readable") => ResultsMode::Readable,
-        // As in Sonobuoy, also for a mode that does not exist.
+        // As in Sonobuoy, an unknown mode falls back to the report.
         _ => ResultsMode::Report,
     };
     let (plugin, node) = (flags.take_value("plugin"), flags.take_value("node"));

@@ -13,13 +13,13 @@ use super::flags::{Flags, invalid_value, unsupported};
 use crate::native::{NativeCommand, without_credentials};
 use crate::request::{Action, CurrentRunScope, Wait};
 
-/// The value of a `--wait` that stands alone.
+/// A sentinel that the parser stores when `--wait` is given without a number.
 pub(super) const BARE_WAIT: &str = "usual";
 
-/// How many minutes a `--wait` without a value waits for a run.
+/// The time limit for a run if `--wait` has no value.
 pub(super) const RUN_WAIT_MINUTES: u32 = 24 * 60;
 
-/// Stands for `--timeout 0`, which is no limit.
+/// Replaces `--timeout 0`, which means no limit.
 const UNLIMITED_TIMEOUT: &str = "720h";
 
 /// The plugins that Sonobuoy has built in.
@@ -92,7 +92,7 @@ pub(super) fn translate_run(
     flags.take_without_effect(&NO_EFFECT_FLAGS);
 
     let mut native = if has_e2e {
-        // The default of the image. That of the suite is `skeleton`.
+        // The conformance image's default provider is `local`, but the suite's own default is `skeleton`.
         e2e.env.entry(PROVIDER.to_owned()).or_insert_with(|| "local".to_owned());
         e2e.into_command(flags)?
     } else {
@@ -120,7 +120,7 @@ pub(super) fn translate_run(
 /// A run of the user's plugins alone.
 fn without_e2e(mut e2e: E2eSettings, flags: &mut Flags) -> Result<NativeCommand, Error> {
     let mut native = NativeCommand::new(&["run"]);
-    // The list of registries says where the image of the sidecar is.
+    // Keep the registry list even without e2e: it determines where the plugins' sidecar image is pulled from.
     native.env.extend(e2e.env.remove(LIST).map(|file| (LIST, file)));
     if !e2e.env.is_empty() || e2e.image.is_some() || e2e.mode != Mode::NonDisruptiveConformance {
         let hint = "set them in the plugin's file";
@@ -135,7 +135,7 @@ fn without_e2e(mut e2e: E2eSettings, flags: &mut Flags) -> Result<NativeCommand,
     Ok(native)
 }
 
-/// Refuses what would give the user's plugins other names or rights than Sonobuoy does.
+/// Rejects options under which the user's plugins would get other names or permissions than in Sonobuoy.
 fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
     let is_renamed = |path: &String| path.rsplit('/').next().is_some_and(|name| name.contains('@'));
     if let Some(renamed) = plugins.iter().map(|plugin| without_credentials(plugin)).find(is_renamed)
@@ -158,7 +158,8 @@ fn check_plugins(flags: &mut Flags, plugins: &[String]) -> Result<(), Error> {
     Ok(())
 }
 
-/// The settings of the plugin e2e, and the variables of the user's plugins. As in Sonobuoy, the later flag counts.
+/// Returns the settings of the `e2e` plugin, and the environment variables of the user's plugins. As in Sonobuoy, a
+/// later flag overrides an earlier one.
 fn take_plugin_settings(
     flags: &mut Flags,
     working_dir: &Path,
@@ -212,7 +213,7 @@ fn take_plugin_settings(
             }
         }
     }
-    // The suite has another working directory.
+    // Make paths absolute, because the suite runs in another working directory.
     let mut file =
         |flag| flags.take_value(flag).map(|path| working_dir.join(path).display().to_string());
     e2e.env.extend(file("ssh-key").map(|key| ("KUBE_SSH_KEY_PATH".to_owned(), key)));
@@ -221,7 +222,7 @@ fn take_plugin_settings(
     Ok((e2e, plugin_env))
 }
 
-/// The release that the flags name; `None` for that of the cluster.
+/// Takes the Kubernetes release from the flags. `None` means the cluster's own release.
 pub(super) fn take_release(flags: &mut Flags) -> Result<Option<String>, Error> {
     let legacy_flag = flags.take_value("kube-conformance-image-version");
     match flags.take_value("kubernetes-version").or(legacy_flag).as_deref() {
@@ -237,7 +238,7 @@ pub(super) fn take_release(flags: &mut Flags) -> Result<Option<String>, Error> {
     }
 }
 
-/// Takes `--wait` and `--wait-output`. `default_minutes` is how many minutes a `--wait` without a value waits.
+/// Takes `--wait` and `--wait-output`. `default_minutes` applies to a `--wait` without a value.
 pub(super) fn take_wait_options(
     flags: &mut Flags,
     default_minutes: u32,

@@ -1,4 +1,4 @@
-//! Command lines of Sonobuoy and Hydrophone, and what they become.
+//! Tests the translation of Sonobuoy and Hydrophone command lines.
 
 #![allow(clippy::unwrap_used, reason = "tests may panic")]
 

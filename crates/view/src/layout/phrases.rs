@@ -7,7 +7,8 @@ use multibeam_text::count;
 use crate::narrator::describe_unresponsiveness;
 use crate::style::{Line, Role};
 
-/// Whether all workers of a cluster are silent, and a text about the silent ones; `None` if there are none.
+/// Returns `None` if all of a cluster's workers respond. Otherwise returns whether all are unresponsive, and a text
+/// that describes the outage.
 pub(super) fn unresponsive_workers(
     cluster: &ClusterStatus,
     now: Timestamp,
@@ -25,7 +26,7 @@ pub(super) fn unresponsive_workers(
     ))
 }
 
-/// `… and 3 more targets`.
+/// A line such as `… and 3 more targets`.
 pub(super) fn omitted_count_line(indent: &str, number: usize, noun: &str) -> Line {
     let text = count(number, noun);
     let (number, word) = text.split_once(' ').unwrap_or((&text, ""));

@@ -1,4 +1,4 @@
-//! The part of the live view that lists the running specs, those that have run longest first.
+//! The live view's list of running specs, longest-running first.
 
 use multibeam_model::event::Phase;
 use multibeam_model::ids::{ClusterId, TargetId};
@@ -17,14 +17,14 @@ use crate::time::between;
 /// Columns of an age such as `12m34s`.
 const AGE_WIDTH: usize = 6;
 
-/// Below this width there is no room for the cluster.
 const MIN_WIDTH_FOR_CLUSTER: usize = 56;
 
-/// What serial specs wait for: on each cluster, they start when all other specs have ended.
+/// A note if serial specs are waiting for running specs. A session (one Ginkgo run on one cluster) starts its serial
+/// specs only after draining its parallel ones.
 pub fn held_up(status: &RunStatus) -> Option<String> {
     let draining = status.sessions.values().filter(|session| session.phase == Phase::Draining);
     let has_serial = |target: TargetId| {
-        // Other clusters may have run them all. An old coordinator does not say what is left.
+        // Other clusters may have run all serial specs. Older coordinators do not report the remaining work.
         status.targets.get(target.0 as usize).is_some_and(
             |TargetStatus { serial, left, .. }| {
                 let are_done = left.serial.is_zero() && !left.parallel.is_zero();
@@ -43,10 +43,10 @@ pub fn held_up(status: &RunStatus) -> Option<String> {
     }
 }
 
-/// A spec that runs, with its cluster.
+/// A running spec with its cluster.
 pub type RunningSpecOnCluster<'a> = (ClusterId, &'a RunningSpec);
 
-/// All specs that run, the oldest first.
+/// All running specs, the oldest first.
 pub fn all(status: &RunStatus) -> Vec<RunningSpecOnCluster<'_>> {
     let sessions = status.sessions.values();
     let mut specs: Vec<RunningSpecOnCluster<'_>> = sessions
@@ -72,7 +72,8 @@ pub(super) fn list(
         title.push(Role::Warn, &format!("; {serial_note}"));
     }
     let mut lines = vec![title];
-    // Notes get up to half of the rows, and the specs that have one come first.
+    // A spec may have a warning note, shown below it. Notes get up to half of the rows, and specs with a note come
+    // first.
     let mut specs = specs.to_vec();
     specs.sort_by_key(|(_, spec)| status.note_of(spec.process).is_empty());
     let notes =
@@ -81,7 +82,7 @@ pub(super) fn list(
     let rows = max_rows - 1 - notes.len();
     let shown_count = match rows {
         rows if specs.len() <= rows => specs.len(),
-        // The title says how many there are.
+        // Omit the "… and N more" line; the title has the total.
         1 | 2 => rows,
         rows => rows - 1,
     };

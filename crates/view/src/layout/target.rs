@@ -1,4 +1,4 @@
-//! The table in the live view: a line of progress for each target, and their clusters where there is room.
+//! The progress table of the live terminal view: one line per target, plus lines for its clusters if they fit.
 
 use std::ops::Range;
 
@@ -18,13 +18,12 @@ use crate::narrator::{cluster_name, verdict_role};
 use crate::shorten::fit_apart;
 use crate::style::{Line, Role};
 
-/// Columns of a progress bar.
 const PROGRESS_BAR_WIDTH: std::ops::RangeInclusive<usize> = 8..=24;
 
-/// From this width on, numbers have words instead of signs.
+/// At this width or more, counts are labelled with words instead of symbols.
 const MIN_WIDTH_FOR_WORDS: usize = 70;
 
-/// Names get at least this width before the state gets a column.
+/// The name column grows to this width before any space goes to the state column.
 const PREFERRED_NAME_WIDTH: usize = 20;
 
 /// The indentation of every line.
@@ -38,6 +37,7 @@ struct Row {
     count: String,
     failed: String,
     interrupted: String,
+    /// The number of spec attempts that ended without a result.
     lost: String,
     time: String,
     ended: bool,
@@ -56,7 +56,7 @@ struct ColumnWidths {
     time: usize,
 }
 
-/// All targets.
+/// The progress table of all targets.
 pub(super) struct Table<'a> {
     status: &'a RunStatus,
     now: Timestamp,
@@ -147,7 +147,7 @@ impl<'a> Table<'a> {
     }
 }
 
-/// The blanks that fill up a column.
+/// The spaces that pad `text` to the width `column`.
 fn padding(column: usize, text: &str) -> String {
     " ".repeat(column.saturating_sub(width_of(text)))
 }
@@ -155,7 +155,7 @@ fn padding(column: usize, text: &str) -> String {
 impl Row {
     fn new(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: bool) -> Self {
         let (target, counts) = (&summary.status.targets[index], summary.targets[index].counts);
-        // A failed suite node is not a spec, but it must show.
+        // A failed suite hook, such as `BeforeSuite`, is not counted as a spec, but must still show as a failure.
         let has_failure =
             summary.failures(index).any(|failure| failure.attempt.is_none() && !failure.lost);
         let number = |number: u32, word: &str, sign: &str| match number {
@@ -182,7 +182,7 @@ impl Row {
                 if target.lost_attempts == 1 { "lost attempt" } else { "lost attempts" },
                 "↻",
             ),
-            // The header has the time left.
+            // Empty for a running target, because the view's header shows the remaining time.
             time: target.ended.map(|_| time_text(summary, index, now, verbose)).unwrap_or_default(),
             ended: target.verdict.is_some(),
         }
@@ -190,7 +190,7 @@ impl Row {
 }
 
 impl ColumnWidths {
-    /// Divides the width. Without enough room, the least important columns are left out.
+    /// Distributes `width` among the columns, omitting the least important ones if it is too small.
     fn for_rows(rows: &[Row], width: usize) -> Self {
         let widest = |cell: fn(&Row) -> &str| rows.iter().map(|row| width_of(cell(row))).max();
         let widest = |cell| widest(cell).unwrap_or(0);
@@ -201,7 +201,7 @@ impl ColumnWidths {
         let mut remaining = width.saturating_sub(used);
         columns.failed = allocate_column(&mut remaining, widest(|row| &row.failed));
         columns.time = allocate_column(&mut remaining, widest(|row| &row.time));
-        // The names of a matrix often differ at the end, so give them more room.
+        // Target names in a matrix often differ only at the end, so widen the name column.
         let extra = (name.min(PREFERRED_NAME_WIDTH).saturating_sub(columns.name)).min(remaining);
         columns.name += extra;
         remaining -= extra;
@@ -227,7 +227,7 @@ fn allocate_column(remaining: &mut usize, width: usize) -> usize {
     width
 }
 
-/// How long a target took, or still takes.
+/// A target's duration, or its remaining time if it is still running.
 #[doc(hidden)]
 #[must_use]
 pub fn time_text(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: bool) -> String {
@@ -242,12 +242,13 @@ pub fn time_text(summary: &Summary<'_>, index: usize, now: Timestamp, verbose: b
     }
 }
 
-/// The time that some targets still take, in few columns.
+/// The remaining time of `targets`, in a short form.
 pub(super) fn time_left(status: &RunStatus, targets: Range<usize>, now: Timestamp) -> String {
     let left = eta::time_left_text(status, targets, now);
     left.as_deref().map_or("–", |left| left.trim_start_matches("about ")).to_owned()
 }
 
+/// The target's sessions. A session is one Ginkgo run on one cluster.
 fn sessions(status: &RunStatus, target: usize) -> impl Iterator<Item = &SessionStatus> {
     let of_target = move |s: &&SessionStatus| s.target.0 as usize == target;
     status.sessions.values().filter(of_target)
@@ -294,8 +295,8 @@ fn phase_label(phase: Phase) -> &'static str {
     }
 }
 
-/// The clusters of a target that get lines of their own. A single cluster gets one only if another target
-/// uses it as well.
+/// The clusters of a target that get lines of their own. A target's only cluster gets a line only if another target
+/// shares that cluster.
 fn clusters_shown(status: &RunStatus, index: usize) -> &[ClusterId] {
     let target = &status.targets[index];
     if target.verdict.is_some() || status.queued.is_some() {
@@ -317,7 +318,7 @@ fn other_active_targets(status: &RunStatus, index: usize) -> impl Iterator<Item 
     others.map(|(_, target)| target).filter(|target| target.verdict.is_none())
 }
 
-/// What a cluster does for a target.
+/// A cluster's current activity for a target.
 pub fn cluster_line(status: &RunStatus, target: usize, id: ClusterId, now: Timestamp) -> Line {
     let mut line = Line::of(Role::Plain, "    ");
     line.push(Role::Accent, &cluster_name(status, id));

@@ -1,11 +1,11 @@
-//! Where the pages are. `routes.rs` answers at these addresses.
+//! Builds the URL paths of the web UI. `routes.rs` serves them.
 
 use multibeam_grid::show::html::encoded;
 
-/// The addresses of all pages, from the root of the server.
+/// Builds absolute URL paths for all pages.
 #[derive(Clone, Debug, Default)]
 pub struct Addresses {
-    /// What all addresses begin with: `/TOKEN`, or nothing.
+    /// The prefix of all paths: `/TOKEN`, or empty.
     pub base: String,
 }
 
@@ -30,7 +30,7 @@ impl Addresses {
         self.run(run) + "/report"
     }
 
-    /// Where a run is cancelled.
+    /// The page that cancels a run.
     pub fn cancel(&self, run: &str) -> String {
         self.run(run) + "/cancel"
     }
@@ -40,7 +40,8 @@ impl Addresses {
         self.run(run) + "/log"
     }
 
-    /// The log of one spec. Servers refuse long addresses, and the beginning of a long name finds it as well.
+    /// The log of one spec. A long name is truncated, because servers reject long URLs. The truncated name still
+    /// matches the spec.
     pub fn log_of(&self, run: &str, target: usize, spec: &str) -> String {
         let spec = &spec[..spec.floor_char_boundary(1_000)];
         format!("{}?target={target}&spec={}", self.log(run), encoded(spec))

@@ -5,7 +5,7 @@ use multibeam_pages::html;
 use super::addresses::Addresses;
 use super::document::{empty_page, with_menu};
 
-/// Renders the question. If the run is being cancelled already, the page offers to kill what is left.
+/// Renders the confirmation page. If the run is already being cancelled, it offers to kill the remaining specs.
 pub fn page(run: &str, is_cancelling: bool, addresses: &Addresses) -> String {
     let (verb, query) =
         if is_cancelling { ("Kill the specs of", "?force") } else { ("Cancel", "") };

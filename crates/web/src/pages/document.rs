@@ -1,7 +1,7 @@
 //! A page that keeps itself up to date.
 //!
-//! It consists of parts. The server sends a part again, as a whole, when it has changed, and all parts to a new
-//! connection. So a browser that was away needs nothing of what it has missed.
+//! The page consists of named parts. The server resends a whole part when it changes, and sends all parts on a new
+//! connection. A browser that reconnects therefore needs none of the updates that it missed.
 
 use std::collections::BTreeMap;
 
@@ -15,19 +15,19 @@ const SCRIPT: &str = include_str!("live.js");
 /// How many columns of a spec's name are shown.
 pub(super) const NAME_WIDTH: usize = 400;
 
-/// The part below the heading.
+/// The id of the page part below the heading.
 const INTRODUCTION: &str = "introduction";
 
-/// What a page shows at one moment.
+/// A snapshot of a live page's content.
 #[derive(Clone, Debug)]
 pub struct Document {
     /// The title.
     pub heading: String,
-    /// What the browser's tab says before the heading, such as the progress.
+    /// A short status, such as the progress, shown before the heading in the browser tab.
     pub news: String,
-    /// What stands below the title.
+    /// The content below the title.
     pub introduction: Markup,
-    /// Ids, headings, and contents. A page has the same ones all the time.
+    /// The id, heading, and content of each section. The set of sections never changes.
     pub sections: Vec<(&'static str, &'static str, Markup)>,
     /// Whether the page is not likely to change any more.
     pub is_settled: bool,
@@ -70,7 +70,6 @@ impl Document {
     }
 }
 
-/// An empty page.
 pub(crate) fn empty_page(title: &str) -> Page {
     Page::new(title).served().style(STYLE)
 }
@@ -82,7 +81,7 @@ pub(crate) fn with_menu(page: &str, addresses: &Addresses, run: Option<&str>) ->
     multibeam_pages::with_menu(page, &links)
 }
 
-/// The page instead of one that cannot be shown.
+/// Renders an error page.
 pub(crate) fn error_html(headline: &str, reason: &str) -> String {
     let text = html! { (verdict(State::Lost, headline)) (code("Why", reason.trim_end())) };
     empty_page("Multibeam").introduction(text).render()

@@ -1,4 +1,4 @@
-//! The web page with the log of a run: the output of the specs that ended last.
+//! The log page of a run, with the output of the most recently finished specs.
 
 use std::collections::VecDeque;
 
@@ -17,11 +17,11 @@ pub const MAX_SPECS: usize = 20;
 #[deprecated(note = "use `MAX_SPECS`")]
 pub const MOST_SPECS: usize = MAX_SPECS;
 
-/// How much of a spec's output is shown among all others, and if the user has asked for the spec.
+/// The output limits per spec: by default, and when the log is filtered by spec name.
 const DEFAULT_OUTPUT_BYTES: usize = 8 << 10;
 const FILTERED_OUTPUT_BYTES: usize = 128 << 10;
 
-/// Which part of a log is wanted.
+/// Selects a part of a run's log.
 #[derive(Clone, Debug, Default)]
 pub struct LogPageFilter {
     /// Only this target, by its index.
@@ -30,13 +30,13 @@ pub struct LogPageFilter {
     pub spec: Option<String>,
 }
 
-/// The end of a log. It does not grow with the log: only the newest spec's output is kept as a whole.
+/// The last specs of a log. Its size is bounded, except that the newest spec's output is kept in full.
 #[derive(Debug)]
 pub struct Tail {
     run: String,
     targets: Vec<String>,
     filter: LogPageFilter,
-    /// How many specs there were.
+    /// The total number of specs in the log.
     spec_count: usize,
     /// The first line and the output of the newest spec. More lines may follow.
     newest: Option<(String, String)>,
@@ -57,7 +57,7 @@ impl Tail {
         }
     }
 
-    /// Adds lines, as the ledger sends them.
+    /// Adds log lines. An unindented line starts a new spec, and indented lines are its output.
     pub fn add(&mut self, lines: Vec<String>) {
         for line in lines {
             if let (Some(text), Some((_, output))) = (line.strip_prefix(INDENT), &mut self.newest) {
@@ -78,7 +78,7 @@ impl Tail {
         self.spec_count
     }
 
-    /// The page that shows this end of the log.
+    /// Renders the log page.
     pub fn document(&self, addresses: &Addresses) -> Document {
         let specs = html! {
             p.muted {

@@ -123,7 +123,7 @@ impl RunPage<'_> {
         ];
         let is_active = self.is_in_progress && target.verdict.is_none();
         let mut facts = vec![target::state_label(self.summary, index).1];
-        // The introduction has the time left of a single target.
+        // If the run has only one target, the page's introduction already shows its remaining time.
         facts.extend(
             (!is_active || status.targets.len() > 1)
                 .then(|| target::time_text(self.summary, index, self.now, true)),
@@ -163,7 +163,8 @@ impl RunPage<'_> {
             let command = format!("multibeam results {}", visible(&status.run));
             return html! { p { "The results of this run have not been written yet. " code { (command) } " writes them." } };
         }
-        // Before a stop, only a time limit interrupts a spec.
+        // While the run's state is `Running`, only a time limit can interrupt a spec, so an interrupted spec is shown
+        // as a failure.
         let is_running = self.summary.state == RunState::Running;
         let cards = html! {
             @for (index, target) in status.targets.iter().enumerate() {
@@ -194,7 +195,8 @@ impl RunPage<'_> {
         } else {
             (states::of_spec(failure.state), failure.state.as_str())
         };
-        // Suite nodes are not in the log. The status of a run that has ended does not tell them from specs.
+        // Suite hooks such as `BeforeSuite` have no log to link to. A finished run's status does not distinguish hooks
+        // from specs, so all its failures get a link.
         let is_spec = failure.attempt.is_some() || !self.is_in_progress;
         let content = html! {
             p.actions {

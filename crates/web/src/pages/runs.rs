@@ -9,12 +9,12 @@ use multibeam_view::narrator::since_resumed;
 
 use super::{Addresses, Document, states};
 
-/// The page of these runs, which come oldest first.
+/// Renders the list. `runs` must be sorted oldest first.
 pub(crate) fn document(runs: &[Summary<'_>], now: Timestamp, addresses: &Addresses) -> Document {
     let (active, earlier): (Vec<&Summary<'_>>, _) =
         runs.iter().rev().partition(|run| run.state.is_under_way());
     let list = |runs: &[&Summary<'_>], empty_text: &str, caption: &str| {
-        // A coordinator lists its earlier runs without numbers.
+        // A coordinator lists its earlier runs without spec counts.
         let has_counts = runs.iter().any(|run| !run.targets.is_empty());
         let rows = html! {
             @for run in runs {

@@ -1,10 +1,10 @@
-//! How the states of runs and specs look on a page.
+//! Maps verdicts and spec states to the display states (symbol and colour) of the web UI.
 
 use multibeam_model::outcome::{SpecState, Verdict};
 use multibeam_pages::State;
 use multibeam_results::summary::RunState;
 
-/// The look of a verdict.
+/// The display state of a verdict.
 pub fn of_verdict(verdict: Verdict) -> State {
     match verdict {
         Verdict::Passed => State::Passed,
@@ -14,7 +14,7 @@ pub fn of_verdict(verdict: Verdict) -> State {
     }
 }
 
-/// The look of a spec in this state.
+/// The display state of a spec.
 pub fn of_spec(state: SpecState) -> State {
     match state {
         SpecState::Passed => State::Passed,
@@ -26,7 +26,7 @@ pub fn of_spec(state: SpecState) -> State {
     }
 }
 
-/// The look of a verdict, or else of the state of its run.
+/// The display state of a verdict or, if there is none yet, of the run's state.
 pub(super) fn of_outcome(verdict: Option<Verdict>, state: RunState) -> State {
     match verdict {
         Some(verdict) => of_verdict(verdict),

@@ -1,4 +1,4 @@
-//! The page says what the comparison says, and text from reports cannot change it.
+//! Tests that the HTML page shows the whole comparison, and escapes text from reports.
 
 use multibeam_model::outcome::SpecState;
 use proptest::prelude::*;

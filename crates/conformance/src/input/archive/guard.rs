@@ -1,4 +1,4 @@
-//! Counts the bytes before and after decompression, and stops at limits that no real archive reaches.
+//! Protects against decompression bombs by limiting an archive's decompressed size and compression ratio.
 
 use std::cell::Cell;
 use std::io::{self, Read};
@@ -28,7 +28,8 @@ pub(super) struct DecompressionGuard<'a, R> {
     inner: R,
     compressed: &'a Cell<u64>,
     decompressed: u64,
-    /// The first error. A decoder reports a wrong checksum only once, maybe to the reader of an entry, who goes on.
+    /// The first error, repeated on later reads. A decoder reports a wrong checksum only once, and the parser of an
+    /// entry may ignore that error.
     failure: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! The mistakes that are tried, with a file for each group of rules.
+//! Test cases that each put one mistake into a submission, with a module for each group of rules.
 
 mod files;
 mod junit;

@@ -1,4 +1,4 @@
-//! What e2e.log says about specs and nodes, compared with junit_01.xml.
+//! Tests for comparing the specs and suite nodes in e2e.log with those in junit_01.xml.
 
 use multibeam_conformance::rules::Rule;
 use multibeam_fixtures::submission::{

@@ -1,4 +1,4 @@
-//! Places of every kind, and the lists of tests that they are checked against.
+//! Tests for the directory layouts of submissions and results, and for choosing the list of required tests.
 
 use multibeam_conformance::catalog::{Catalog, Origin};
 use multibeam_conformance::input::InputError;

@@ -1,6 +1,6 @@
-//! Addresses of other pages.
+//! Builds relative URLs from the grid to other HTML files.
 
-/// How a page in one directory links to a file, both given by their absolute paths.
+/// The relative URL from the directory `from` to the file `to`. Both are absolute paths.
 #[must_use]
 pub fn address(from: &str, to: &str) -> String {
     let parts = |path: &'_ str| -> Vec<String> {
@@ -12,7 +12,7 @@ pub fn address(from: &str, to: &str) -> String {
     up.chain(to[common_len..].iter().map(|part| encoded(part))).collect::<Vec<_>>().join("/")
 }
 
-/// A text as a part of an address.
+/// Percent-encodes a URL component.
 #[must_use]
 pub fn encoded(text: &str) -> String {
     multibeam_text::internal::percent_encode(text, b"-._~")

@@ -3,13 +3,14 @@
 use super::*;
 use crate::digest::TestDigest;
 
-/// In so many of the newest runs, each result has a cell of its own.
+/// In this many of the newest runs, equal results are never merged into one cell.
 const UNMERGED_RUNS: usize = 30;
 
 /// How many specs of a target get a row only because they have stopped running.
 const MAX_STOPPED_ROWS: usize = 100;
 
-/// The tests of all targets that did not always pass, and the durations of the others.
+/// For each target (configuration under test), a table of the tests that did not always pass, and the durations of the
+/// other tests.
 pub(super) fn render_test_tables(grid: &Grid<'_>, report: &GateReport, link: Link<'_>) -> Markup {
     let mut targets = Vec::from_iter(grid.series.iter().zip(&report.digest.targets).enumerate());
     targets.sort_by_key(|(_, (series, _))| {
@@ -94,7 +95,7 @@ fn gate_mark(fails_gate: bool) -> Markup {
     html! { @if fails_gate { " " strong { "fails the gate" } } }
 }
 
-/// The tests that never failed. Their durations can still tell something.
+/// The tests that never failed, listed for their durations.
 fn never_failed_table(series: &Series<'_>, tests: &[&Row<'_>]) -> Markup {
     let rows = html! {
         @for row in tests {
@@ -171,8 +172,8 @@ fn test_row(
     }
 }
 
-/// The results of a test. In older runs, equal ones side by side are one wide cell, unless they have a link: that
-/// keeps the page of a long history small.
+/// The result cells of a test. In older runs, adjacent equal results are merged into one wide cell unless they have a
+/// link. This keeps a long history small.
 fn result_cells(row: &Row<'_>, runs: &[ColumnHeader<'_>], link: Link<'_>) -> Markup {
     let state = |outcome| match outcome {
         CellOutcome::Nothing => CellState::Missing,

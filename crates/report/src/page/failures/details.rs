@@ -1,4 +1,4 @@
-//! Shows all that is known of one failure on the page of a run.
+//! Renders the details of one failure in the HTML report.
 
 use multibeam_compare::show::words::{explanation, history};
 use multibeam_compare::{FailingSpec, Group};
@@ -18,7 +18,8 @@ use crate::reading::{ExecutionOutcome, Failure, SpecExecution};
 use crate::source;
 use multibeam_results::TargetJson;
 
-/// A failure with its details, as far as there is room. `told` is a message that stands above it already.
+/// Renders a failed spec, with as much detail as `budget` allows. `shown_message` is already displayed above, and is
+/// not repeated.
 pub(super) fn render_failed_spec(
     run: &Run,
     shown_message: Option<&str>,
@@ -67,7 +68,7 @@ pub(super) fn render_failed_spec(
     }
 }
 
-/// What the list of conformance tests says about a spec.
+/// The spec's entry in the list of conformance tests.
 fn conformance_requirement(target: &Target, name: &str) -> Markup {
     let entry =
         target.certificate.as_ref().and_then(|certificate| certificate.listed.get(&squeeze(name)));
@@ -95,7 +96,7 @@ fn comparison_facts(run: &Run, group: &Group, spec: &FailingSpec) -> Markup {
     ])
 }
 
-/// A failure in one target.
+/// Renders a failure in one target, in about `max_bytes`.
 fn failure_in_target(
     run: &Run,
     index: usize,
@@ -138,7 +139,7 @@ fn failure_in_target(
     }
 }
 
-/// Where something failed, if its target has several clusters.
+/// The cluster on which the failure happened; empty unless the target has several.
 fn failure_cluster<'a>(summary: &'a TargetJson, target: &Target, failure: &Failure) -> &'a str {
     let is_this_failure = |execution: &&SpecExecution| {
         execution.how == ExecutionOutcome::Failed
@@ -158,9 +159,9 @@ fn source_link(location: &str, target: &Target) -> Markup {
     }
 }
 
-/// The steps up to the failure, and what it did afterwards.
+/// Lists the spec's steps, and marks the one that failed.
 fn render_steps(failure: &Failure, max_bytes: usize) -> Markup {
-    // Without a log there is no room for steps, either.
+    // A budget too small for a log is also too small for steps.
     let max_steps = max_bytes / 300;
     let from = failure.steps.len().saturating_sub(max_steps);
     let steps = &failure.steps[from..];
@@ -197,7 +198,7 @@ fn render_events(events: &[Event], omitted: usize, max_bytes: usize) -> Markup {
     code("Namespace events", &text)
 }
 
-/// The log with what is left out, and where that is.
+/// Formats a log, noting how much was truncated and where the full text is.
 fn format_log(log: &Log, directory: &str) -> String {
     let truncation_note = |bytes: usize| match directory {
         "" => format!("[{} left out]", size(bytes as u64)),
@@ -226,7 +227,7 @@ fn render_commands(run: &Run, target: &Target, name: &str) -> Markup {
     let Some(commands) = run.commands.as_ref().filter(|commands| !commands.again.is_empty()) else {
         return html! {};
     };
-    // Suite nodes and the tests of plugins cannot run by themselves, and no shell can take a zero byte.
+    // Suite nodes and plugin tests cannot be run individually, and a shell argument cannot contain NUL.
     if target.reported.outcomes.suite_nodes.contains(name)
         || multibeam_reader::plugins::is_plugin_test(name)
         || name.contains('\0')

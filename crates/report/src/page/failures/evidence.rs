@@ -1,4 +1,4 @@
-//! What the cluster has shown about one failure, with links to its files.
+//! Renders the cluster diagnostics of one failure, with links to the evidence files.
 
 use multibeam_evidence::cause::FailureObservations;
 use multibeam_evidence::record::{EVIDENCE_FILE, Incident, Obstacle, Pod, Service};
@@ -9,10 +9,11 @@ use multibeam_text::internal::percent_encode;
 use crate::evidence::FailureEvidence;
 use crate::page::formatting::format_time;
 
-/// How many lines of each kind are shown. The files have all.
+/// How many lines of each kind are shown. The evidence files have the rest.
 const MAX_LINES: usize = 8;
 
-/// `directory` is that of the target, and `max_bytes` about the bytes that the failure may take.
+/// Renders the evidence of a failure. `directory` is the target's directory. `max_bytes` is the approximate size budget
+/// of the failure.
 pub(super) fn render_evidence(
     FailureEvidence { folder, spec, cluster }: FailureEvidence<'_>,
     observations: Option<FailureObservations<'_>>,
@@ -62,7 +63,7 @@ pub(super) fn render_evidence(
     ])
 }
 
-/// A relative address that leads to this path and nowhere else.
+/// A relative URL for `path` that cannot escape the report's directory.
 fn relative_url(path: &str) -> String {
     format!("./{}", percent_encode(path, b"/-._").replace("../", "_/"))
 }

@@ -1,4 +1,4 @@
-//! The chart of what ran when, with the plan, lost attempts, and the troubles of each cluster.
+//! The Gantt chart of a run, with the planned schedule, lost attempts, and each cluster's disruptions.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,7 +19,8 @@ use crate::reading::{ExecutionOutcome, SpecExecution};
 /// How many incidents of nodes and system pods are shown.
 const MAX_INCIDENTS: usize = 200;
 
-/// The chart of the sessions between two long pauses.
+/// Renders the chart for `part`, a set of sessions (Ginkgo runs, each on one cluster) with no long idle gap between
+/// them. `number` counts the report's charts from 1.
 pub(super) fn render_chart(
     run: &Run,
     part: &[&TargetSession<'_>],
@@ -36,7 +37,7 @@ pub(super) fn render_chart(
     let plans: Vec<Plan> = clusters.iter().map(plan).collect();
     let planned = || plans.iter().flat_map(Plan::values).flatten();
     let planned_end = planned().map(|(_, to)| *to).max();
-    // A plan that is far off must not squeeze what really ran.
+    // A badly wrong plan must not compress the bars of what actually ran.
     let margin = (to - from).max(0) / 2;
     let start = planned().map(|(from, _)| *from).fold(from, i64::min).max(from - margin);
     let end = planned_end.unwrap_or(to).clamp(to, to.saturating_add(margin));
@@ -76,16 +77,16 @@ pub(super) fn render_chart(
 struct ClusterDisruption<'a> {
     cluster: &'a str,
     from: i64,
-    /// When it was seen to end.
+    /// The observed end time, if any.
     to: Option<i64>,
-    /// Until when it is shown; `None` if it takes no time.
+    /// Where the mark in the chart ends; `None` for an instantaneous event.
     display_end: Option<i64>,
     description: String,
 }
 
-/// What the coordinator and the workers have seen.
+/// All disruptions that the coordinator and the workers observed.
 fn collect_disruptions(run: &Run) -> Vec<ClusterDisruption<'_>> {
-    // If nobody saw an end, it is shown until the run was resumed, or for ever.
+    // Without an observed end, a disruption is shown until the run was resumed, or else indefinitely.
     let disruption =
         |cluster, from: Timestamp, to: Option<Timestamp>, has_duration: bool, description| {
             let resumed = || run.summary.resumed.iter().map(timestamp).find(|at| *at > from);
@@ -122,7 +123,7 @@ fn collect_disruptions(run: &Run) -> Vec<ClusterDisruption<'_>> {
     troubles.chain(incidents).collect()
 }
 
-/// The setbacks that no chart shows, because nothing ran at their time or on their cluster.
+/// Lists the disruptions that no chart shows, because nothing ran at that time or on that cluster.
 pub(super) fn uncharted_disruptions(run: &Run, parts: &[Vec<&TargetSession<'_>>]) -> Markup {
     let mut uncharted = collect_disruptions(run);
     uncharted
@@ -142,13 +143,13 @@ pub(super) fn uncharted_disruptions(run: &Run, parts: &[Vec<&TargetSession<'_>>]
     }
 }
 
-/// When the first session began and the last one ended.
+/// When the first session started and the last one ended.
 fn time_range(part: &[&TargetSession<'_>]) -> (i64, i64) {
     let from = part.iter().map(|entry| entry.session.from).min().unwrap_or_default();
     (from, part.iter().map(|entry| entry.session.to).max().unwrap_or_default())
 }
 
-/// The session that shows a setback: the nearest one on its cluster.
+/// The session on which a disruption is marked: the nearest one on its cluster.
 fn nearest_session<'s, 'a>(
     part: &[&'s TargetSession<'a>],
     disruption: &ClusterDisruption<'_>,
@@ -225,7 +226,7 @@ fn rows<'a>(
     for entry in lane_sessions {
         let critical = entry.session.phases.critical.iter().filter(|_| entry.is_critical);
         let critical: BTreeSet<usize> = critical.map(|ran| ran.position).collect();
-        // If it is not known which cluster ran what, a session has several lanes with one number.
+        // If it is unknown which cluster ran what, a session has several lanes with the same process number.
         let by_process = entry.session.lanes.chunk_by(|a, b| a.process == b.process);
         for (nth, lane) in by_process.flat_map(|lanes| lanes.iter().enumerate()) {
             let ran =

@@ -1,4 +1,5 @@
-//! Shows on a run's page how the specs were planned, beside what happened.
+//! Compares the planned schedule with the actual times, for the timeline in the HTML report. A group is a single spec
+//! or an Ordered container, and a session is one Ginkgo run on one cluster.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -16,13 +17,13 @@ use crate::reading::SpecExecution;
 
 const MILLISECOND: i64 = 1_000_000;
 
-/// A spec is late if it takes at least so much longer than planned.
+/// A spec is late if it takes at least this much longer than planned.
 const MIN_OVERRUN: i64 = 1000 * MILLISECOND;
 
-/// When each process should have run a group, in nanoseconds since 1970.
+/// The planned start and end of each group, in nanoseconds since 1970, by process number.
 pub(super) type Plan = BTreeMap<u32, Vec<(i64, i64)>>;
 
-/// What was planned for the target of a session on its cluster.
+/// The planned schedule for a session's target and cluster.
 pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> Plan {
     let mut plan = Plan::new();
     let Some(started) = entry.target.started else { return plan };
@@ -37,14 +38,14 @@ pub(super) fn for_session(run: &Run, entry: &TargetSession<'_>) -> Plan {
     plan
 }
 
-/// The planned groups of a target; none if its plan is a guess.
+/// The planned groups of a target; none if the plan was mostly based on guessed durations.
 fn groups<'a>(run: &'a Run, target: &'a str) -> impl Iterator<Item = &'a PlannedSpan> {
     let summary = run.summary.targets.iter().find(|summary| summary.name == target);
     let is_guess = summary.and_then(|summary| summary.planned).is_some_and(|plan| plan.is_guess());
     run.timeline.planned.iter().filter(move |group| !is_guess && group.target == target)
 }
 
-/// The specs that were furthest beyond their planned duration.
+/// The specs that exceeded their planned duration the most.
 pub(super) fn late_specs_table(run: &Run, links: &Links<'_>) -> Markup {
     let mut late = Vec::new();
     for (summary, target) in run.summary.targets.iter().zip(&run.targets) {
