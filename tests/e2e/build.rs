@@ -1,4 +1,4 @@
-//! Links the program under test for a fixed address.
+//! Links the binary under test at a fixed address.
 //!
 //! The tests start it thousands of times, because each suite process has a guard. An unoptimised
 //! build has over 400,000 addresses that the loader would otherwise adjust at each start.

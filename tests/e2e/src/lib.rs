@@ -1,9 +1,9 @@
-//! Helpers for the end-to-end tests, which use the real program and real Ginkgo suites, and check the results
+//! Helpers for the end-to-end tests, which run the real `multibeam` binary on real Ginkgo suites, and check the results
 //! independently.
 //!
-//! A test creates a [`Scratch`], writes a [`RunFile`] into it, starts the program, and waits. Then it checks
-//! the files that users get ([`Results`]) and the traces that the suites have written ([`trace`]). Nothing
-//! here trusts what the program says about itself.
+//! A test creates a [`Scratch`], writes a [`RunFile`] into it, starts the binary, and waits. Then it checks the files
+//! that users get ([`Results`]) and the traces that the suites have written ([`trace`]). Nothing here trusts what the
+//! binary reports about itself.
 //!
 //! All helpers panic with what was expected, because this crate is only for tests.
 #![allow(clippy::unwrap_used, clippy::missing_panics_doc, reason = "tests")]

@@ -1,4 +1,4 @@
-//! Ginkgo's own reporters.
+//! Uses Ginkgo's own reporters as the oracle for Multibeam's report files.
 
 use std::path::Path;
 use std::process::Command;

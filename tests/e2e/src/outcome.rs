@@ -1,4 +1,4 @@
-//! What must be equal in two runs of a suite, and the expected results of the zoo.
+//! The spec outcomes that must be equal in two runs of a suite, and the expected outcomes of the `zoo` test suite.
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! The program as a process.
+//! Runs the binary under test as a child process, and captures its output.
 
 use std::os::unix::process::ExitStatusExt as _;
 use std::path::{Path, PathBuf};
@@ -44,7 +44,7 @@ pub struct Program {
     stderr: Stream,
 }
 
-/// A program that has ended.
+/// The exit status and output of a finished process.
 #[derive(Debug)]
 pub struct ProgramOutput {
     what: String,

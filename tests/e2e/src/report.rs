@@ -1,4 +1,4 @@
-//! Ginkgo's JSON reports, read independently of the program's own code.
+//! Ginkgo's JSON reports, parsed independently of Multibeam's own code.
 
 use std::path::Path;
 

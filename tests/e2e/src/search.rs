@@ -1,4 +1,4 @@
-//! Runs a check on generated cases. Each case follows from its seed, so a failure can be repeated.
+//! Runs property tests. Each case is generated from a seed, so a failure can be reproduced.
 
 use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};

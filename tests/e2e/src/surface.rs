@@ -1,6 +1,6 @@
-//! Everything that programs of users rely on since the last release, with one line for each thing in
-//! `tests/compatibility/surface`. Tests compare the current state with that: nothing may disappear or change its meaning.
-//! Additions are always allowed, and are recorded at the next release.
+//! The compatibility surface: everything in the last release that users' scripts may rely on, one item per line in
+//! `tests/compatibility/surface`. Tests check that no item disappears or changes its meaning. Additions are always
+//! allowed, and are recorded at the next release.
 
 mod json;
 mod metrics;

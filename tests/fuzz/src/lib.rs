@@ -1,5 +1,5 @@
-//! A fuzz target for each decoder of bytes from outside. A target panics if its decoder breaks a
-//! rule, or allocates much more than its input.
+//! A fuzz target for each decoder of untrusted input. A target panics if its decoder violates an invariant, or
+//! allocates much more than the size of its input.
 //!
 //! `make test` gives each target a fixed set of damaged seeds. `make fuzz` runs the targets with
 //! libFuzzer, which is guided by coverage and needs a build of its own.

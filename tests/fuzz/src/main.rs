@@ -1,5 +1,5 @@
-//! libFuzzer, with the target that `FUZZ_TARGET` names. It first writes the seeds of that target
-//! into the folder `FUZZ_CORPUS`, if that is set.
+//! Runs libFuzzer on the target that `FUZZ_TARGET` names. If `FUZZ_CORPUS` is set, first writes the target's seeds to
+//! that directory.
 #![no_main]
 
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! The valid inputs that a target begins with. They are made each time, so that they follow the
-//! formats.
+//! The valid inputs that each fuzz target starts from. They are generated on every run, so that they track format
+//! changes.
 
 pub(crate) mod files;
 pub(crate) mod ledger;

@@ -1,5 +1,5 @@
-//! The shell of a node: it passes inputs to the core in batches, does the work that the core returns, in
-//! order, and sends the answers that the core allows.
+//! Models the I/O layer of a ledger node: passes inputs to the core in batches, performs the work that the core
+//! returns, in order, and sends the replies that the core allows.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -42,7 +42,7 @@ pub(crate) struct Aggregator {
 /// How many steps a node does while a newer state for its disk is being made.
 const MAKING: u32 = 3;
 
-/// A newer state for the disk, being made.
+/// A compaction in progress, which builds a newer snapshot for the disk.
 struct PendingCompaction {
     compaction: Compaction,
     /// Steps since it was begun.

@@ -1,5 +1,5 @@
-//! Faults that can be planted. Each breaks one rule that the system depends on, and the simulation has to
-//! notice it. Most are in the modelled shells. Three are in the ledger's core, behind its feature `plant`.
+//! Bugs that can be planted to test the simulation. Each breaks one invariant, and the simulation has to detect it.
+//! Most are in the modelled I/O code. Three are in the ledger's core, behind its feature `plant`.
 
 use multibeam_ledger::plant::Plant;
 

@@ -1,5 +1,5 @@
-//! A simulation of the whole system: the real cores of the ledger and the scheduler, and models of the shells
-//! around them, in virtual time, with everything that can go wrong. A seed determines all of it.
+//! A deterministic simulation of the whole system, in virtual time and with fault injection. It runs the real state
+//! machines of the ledger and the scheduler, and models the I/O code around them. A seed determines everything.
 //! `docs/simulation.md` says what is checked, and what to do when a seed fails.
 
 mod aggregator;

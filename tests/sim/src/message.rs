@@ -1,4 +1,4 @@
-//! The messages between the programs.
+//! The messages between the simulated services.
 
 use std::rc::Rc;
 use std::sync::Arc;

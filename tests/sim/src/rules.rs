@@ -1,5 +1,5 @@
-//! The rules, which must hold whatever goes wrong. [`Rules`] follows the log as the nodes apply it, keeps its
-//! own state, and knows what every suite process is doing at this moment.
+//! The invariants, which must hold under any fault. [`Rules`] follows the log as the nodes apply it, keeps its own
+//! state, and tracks what every suite process is doing.
 
 mod ends;
 pub(crate) mod log;

@@ -1,5 +1,5 @@
-//! How long things take. Leases and waits are shorter than in production, in the same proportions,
-//! so that a whole run with its faults fits into two virtual minutes.
+//! The simulation's timing constants. Leases and waits are shorter than in production, in the same proportions, so that
+//! a whole run with its faults fits into two virtual minutes.
 
 use std::time::Duration;
 

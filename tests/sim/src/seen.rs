@@ -1,4 +1,4 @@
-//! How often each kind of fault and each rare path happened.
+//! Counts how often each kind of fault and each rare code path occurred.
 
 use std::collections::BTreeMap;
 

@@ -37,7 +37,7 @@ pub(crate) struct SimGroup {
     pub(crate) spec: Duration,
 }
 
-/// A place for a worker.
+/// The cluster and process count of a worker.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct WorkerPlacement {
     pub(crate) cluster: u32,

@@ -1,5 +1,5 @@
-//! Sends the reports of suite processes to the ledger. After a passed spec the process continues meanwhile,
-//! but only up to its next report, and its news waits until the first report is durable.
+//! Sends the reports of suite processes to the ledger. After a passed spec the process continues meanwhile, but only up
+//! to its next report, and its events are held until the first report is durable.
 
 use multibeam_model::command::{Change, Command, Refusal, Reply, Report, SuiteNode};
 use multibeam_model::link::ProcessEvent;

@@ -58,7 +58,7 @@ pub(crate) struct Suite {
     pub(crate) ended: Option<(ProcessEnd, bool)>,
 }
 
-/// What a process tells its worker.
+/// A message from a suite process to its worker.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum ProcessMessage {
     Up,

@@ -1,4 +1,4 @@
-//! Sends states from node to node, payload by payload.
+//! Sends ledger snapshots from node to node, payload by payload.
 
 use bytes::Bytes;
 use multibeam_ledger::node::disk::{LogEntry, NodeId};

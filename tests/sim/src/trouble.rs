@@ -1,4 +1,4 @@
-//! What goes wrong, when, and for how long. At the end, all faults are repaired.
+//! Injects faults into the simulated world. At the end, all faults are repaired.
 
 mod plans;
 

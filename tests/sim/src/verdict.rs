@@ -1,4 +1,4 @@
-//! Runs a seed from its beginning to its end.
+//! Runs the simulation for one seed, from start to finish.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Writes the results of many nights, to look at a large grid and to measure it:
+//! Generates the results of many nightly runs, to inspect and benchmark a large grid:
 //! `cargo run -p multibeam-bench-grid -- DIRECTORY RUNS TARGETS`
 //!
 //! The tests have the names and usual durations of real conformance tests, and the real scheduler runs them in virtual

@@ -1,4 +1,4 @@
-//! The system to compare with: three members of etcd on the loopback interface, with the same certificates.
+//! The benchmark's baseline: three etcd members on the loopback interface, with the same certificates as the ledger.
 //!
 //! The messages are the part of [etcd's
 //! `rpc.proto`](https://github.com/etcd-io/etcd/blob/v3.4.23/etcdserver/etcdserverpb/rpc.proto) that is used

@@ -1,4 +1,4 @@
-//! Clients that put items into a store.
+//! The load generator: clients that write items to a store.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

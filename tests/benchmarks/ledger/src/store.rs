@@ -1,4 +1,4 @@
-//! What is measured: a store that answers when a majority of its members has a value.
+//! The interface of the benchmarked stores, which acknowledge a value once a majority of members has it.
 
 use std::future::Future;
 

@@ -1,5 +1,5 @@
-//! Runs `make trial` with the programs that tests build: kills members with `kill -9` at many stages while
-//! 500 reports arrive per second. Afterwards, no report that was answered may be missing.
+//! Runs `make trial` with the test build: kills members with `kill -9` at many stages while 500 reports arrive per
+//! second. Afterwards, no acknowledged report may be missing.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! A real run of the conformance tests of v1.36, as a first run sees it: with the built-in table.
+//! A real run of the v1.36 conformance tests, scheduled without timing history: with only the built-in durations.
 //!
 //! `data/v1.36-run.csv` has the 444 specs that passed on two clusters with eight processes each, all on two busy cores.
 

@@ -1,4 +1,4 @@
-//! Small instances, and the best schedule of each by exhaustive search.
+//! Small scheduling problems, and the optimal schedule of each by exhaustive search.
 
 use std::time::Duration;
 

@@ -1,4 +1,4 @@
-//! Durations that differ from the expected ones.
+//! Perturbs spec durations, so that they differ from the scheduler's estimates.
 
 use std::time::Duration;
 

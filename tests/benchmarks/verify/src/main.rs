@@ -3,8 +3,8 @@
 //! stream.
 //!
 //! Start it with `cargo run --release -p multibeam-bench-verify`. It prints the best and the median of several rounds;
-//! each of them reads the files again. With `MULTIBEAM=target/release/multibeam` it also measures the program
-//! itself, from its start to its end.
+//! each of them reads the files again. With `MULTIBEAM=target/release/multibeam` it also times the binary, from start
+//! to exit.
 
 #![allow(clippy::unwrap_used, reason = "a measurement that cannot go on has failed")]
 

@@ -1,4 +1,4 @@
-//! The structure of JSON documents.
+//! Records the structure of JSON documents for the compatibility surface.
 
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! The metrics on a page.
+//! Records the metrics that an endpoint exposes for the compatibility surface.
 
 use super::Surface;
 

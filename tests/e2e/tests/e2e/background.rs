@@ -1,4 +1,4 @@
-//! Runs that go on without a terminal.
+//! Detached runs, which continue without a terminal.
 
 use multibeam_e2e::{RunFile, Scratch, suites, wait_for};
 use nix::unistd::{Pid, getsid};

@@ -1,4 +1,4 @@
-//! Vendors with forks of Kubernetes certify them: every output gives the same answer, and submissions tell the truth.
+//! Certifying a vendor's fork of Kubernetes: all outputs agree, and submissions are accurate.
 
 use multibeam_e2e::{ProgramOutput, Results};
 use serde_json::json;

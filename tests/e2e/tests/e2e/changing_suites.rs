@@ -1,4 +1,4 @@
-//! Suites that differ from one start to the next, or whose starts have effects.
+//! Suites that differ from one invocation to the next, or that have side effects at startup.
 
 use std::process::Command;
 

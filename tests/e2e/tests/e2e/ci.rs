@@ -1,5 +1,5 @@
-//! The shell steps of action.yml and of the examples for CI systems, with a release in a directory, a stand-in for
-//! kind, and the suite that pretends to be Kubernetes'.
+//! The shell steps of action.yml and of the CI examples, run with a release in a local directory, a fake `kind`, and a
+//! suite that imitates Kubernetes'.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

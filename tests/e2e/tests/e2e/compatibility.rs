@@ -1,4 +1,4 @@
-//! What users of earlier releases rely on. The data is in `tests/compatibility`.
+//! Backward compatibility with earlier releases. The data is in `tests/compatibility`.
 
 mod stored;
 mod surface;

@@ -16,7 +16,7 @@ use crate::support::storage::Storage;
 
 const RUN: &str = "run -f run.yaml --notes known.txt";
 
-/// What all outputs have to say about a run.
+/// The facts about a run that every output must report.
 #[derive(Clone, Copy, Debug)]
 struct ExpectedSummary {
     state: &'static str,

@@ -1,4 +1,4 @@
-//! Evidence of failed specs, from the watch of a cluster to the files and the page.
+//! Diagnostics for failed specs, from watching the cluster to the evidence files and the HTML report.
 
 use std::collections::BTreeSet;
 

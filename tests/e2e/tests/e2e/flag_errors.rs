@@ -1,4 +1,4 @@
-//! Mistakes on the command line are told in its own terms, and reasonable command lines are no mistakes.
+//! Command-line errors are reported in terms of flags, and reasonable command lines are accepted.
 
 use multibeam_e2e::suites;
 use nix::sys::signal::Signal::SIGINT;

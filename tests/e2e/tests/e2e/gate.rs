@@ -1,4 +1,4 @@
-//! The gate of a nightly matrix passes only on proof, and agrees with `run` and `merge`.
+//! The gate of a nightly matrix passes only if the results prove a pass, and agrees with `run` and `merge`.
 
 use serde_json::{Value, json};
 

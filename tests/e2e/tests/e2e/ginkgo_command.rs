@@ -97,7 +97,7 @@ fn command(program: &Path, project: &Scratch, line: &str) -> Command {
     command
 }
 
-/// What can be compared of a command.
+/// The observable effects of a command, for comparison.
 #[derive(Debug, PartialEq)]
 struct CommandEffects {
     status: i32,

@@ -1,4 +1,4 @@
-//! Runs learn durations that the next run expects.
+//! Timing history: a run records spec durations, which the next run uses as estimates.
 
 use std::fs;
 

@@ -1,4 +1,4 @@
-//! `--skip-idle-waits`, with a suite that has the names of Kubernetes' specs, and a stand-in for the API server.
+//! `--skip-idle-waits`, with a suite that has the names of Kubernetes' specs, and a fake API server.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,5 @@
-//! Runs whose workers are pods. The stand-in runs each pod as a process, and passes commands and connections on
-//! to it as a real API server does.
+//! Runs whose workers are pods. The fake API server runs each pod as a process, and supports exec and port forwarding
+//! as a real one does.
 
 use std::collections::BTreeMap;
 use std::process::Command;

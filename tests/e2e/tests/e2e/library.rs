@@ -1,4 +1,4 @@
-//! The example of the crate `runner` runs a suite without the `multibeam` program.
+//! The example of the `runner` crate runs a suite without the `multibeam` binary.
 
 use std::path::Path;
 

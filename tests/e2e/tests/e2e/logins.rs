@@ -1,4 +1,4 @@
-//! Logins that end during a run, and exec plugins that prompt or fail.
+//! Cluster credentials that expire during a run, and exec plugins that prompt or fail.
 
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,6 +1,6 @@
-//! All end-to-end tests, in one program. They spend half of their time waiting for leases and for suites that
-//! sleep, so several of them run at once. Separate programs would run one after the other, and each would
-//! have to be linked.
+//! All end-to-end tests, in one test binary. They spend half of their time waiting for leases and for suites that
+//! sleep, so several of them run at once. Separate binaries would run one after the other, and each would have to be
+//! linked.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod support;

@@ -1,4 +1,4 @@
-//! The versions, sizes, and habits of managed clusters, and of clusters in containers.
+//! The versions, sizes, and quirks of managed clusters, and of clusters in containers.
 
 use multibeam_apiserver::Reply;
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Nightly runs: nothing stops running unseen.
+//! Nightly runs: specs that stop running are always reported.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,4 +1,4 @@
-//! Plugins in Sonobuoy's format. The stand-in runs each container as a process.
+//! Plugins in Sonobuoy's format. The fake API server runs each container as a process.
 
 use std::fs;
 use std::path::PathBuf;

@@ -1,4 +1,4 @@
-//! The probe of a run. The stand-in for the API server has no controllers, which is a fault.
+//! The cluster probe during a run. The fake API server has no controllers, which the probe reports as a fault.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

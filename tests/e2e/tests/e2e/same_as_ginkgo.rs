@@ -1,4 +1,4 @@
-//! `ginkgo -p` and multibeam give the same results for the zoo.
+//! `ginkgo -p` and Multibeam give the same results for the `zoo` test suite.
 
 use std::path::Path;
 use std::process::Command;

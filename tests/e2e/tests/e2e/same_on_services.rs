@@ -1,4 +1,4 @@
-//! A run on services gives what it gives without them, or says by name what it cannot.
+//! A run on services gives the same results as a local run, or names the feature that services do not support.
 
 mod evidence;
 mod options;

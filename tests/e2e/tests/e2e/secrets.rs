@@ -1,4 +1,4 @@
-//! No secret of a user is in anything that the program writes or prints.
+//! Users' secrets never appear in anything that Multibeam writes or prints.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

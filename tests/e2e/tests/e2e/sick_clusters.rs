@@ -1,4 +1,4 @@
-//! One sick cluster never decides the verdict, with services and without. Cluster `a` is healthy, and `b` is not.
+//! One unhealthy cluster never decides the verdict, with or without services. Cluster `a` is healthy, and `b` is not.
 
 use multibeam_e2e::{Results, RunFile, wait_for};
 use serde_json::{Value, json};
@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use crate::support::generated::{GeneratedSuite, it, marked, node, ordered};
 use crate::support::system::System;
 
-/// What a run prints, and its files.
+/// The output and result files of a run.
 struct RunArtifacts {
     output: String,
     results: Results,

@@ -1,4 +1,4 @@
-//! `doctor --snapshot` against a stand-in for the API server.
+//! `doctor --snapshot` against a fake API server.
 
 use std::fs;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Runs that are stopped, paused, or left where they cannot be changed.
+//! Runs that are stopped, paused, or stored read-only.
 
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Scripts for Sonobuoy and Hydrophone, with a program that has their names.
+//! Scripts written for Sonobuoy and Hydrophone, run against Multibeam installed under those names.
 
 mod current;
 mod scripts;

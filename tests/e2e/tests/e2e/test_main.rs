@@ -1,4 +1,5 @@
-//! A stop or a known failure hides the exit status of `TestMain`. A job looks behind that, or says that it cannot.
+//! A stop or a known failure masks the exit status of `TestMain`. A job detects masked failures, or reports that it
+//! cannot.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,4 +1,4 @@
-//! What a suite says stays text in the log of a CI job.
+//! Suite output cannot inject workflow commands into the log of a CI job.
 
 use multibeam_e2e::{Scratch, suites, zoo};
 use serde_json::{Value, json};

@@ -1,4 +1,4 @@
-//! Files that users and other tools write.
+//! Fuzz seeds: files that users and other tools write.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! The commands of one run, and what a ledger stores of them.
+//! Fuzz seeds: the ledger commands of one run, and the data that a ledger stores for them.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,4 @@
-//! Messages that the services receive.
+//! Fuzz seeds: messages that the services receive.
 
 use bytes::Bytes;
 use multibeam_model::run::{ClusterSpec, Limits, RunSpec, TargetSpec};

@@ -1,4 +1,4 @@
-//! Files that releases have written, from `tests/compatibility/stored`.
+//! Fuzz seeds: files written by earlier releases, from `tests/compatibility/stored`.
 
 use std::collections::BTreeSet;
 use std::fs::File;

@@ -1,4 +1,4 @@
-//! What a suite sends or writes.
+//! Fuzz seeds: the messages and files that a suite produces.
 
 use std::io;
 

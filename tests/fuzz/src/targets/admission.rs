@@ -1,4 +1,4 @@
-//! What a worker sends of a suite: read as it stands and as it comes, packed, and planned.
+//! Fuzzes decoding and planning of the suite description that a worker sends, both plain and compressed.
 
 use bytes::Bytes;
 use multibeam_coordinator::plan::target_plan;

@@ -1,4 +1,4 @@
-//! Archives of any tool: read, and what is found in them held against the rules.
+//! Fuzzes reading result archives from any tool, and checking their contents against the conformance rules.
 
 use multibeam_conformance::{Request, input, report, verify};
 

@@ -1,4 +1,4 @@
-//! An audit log, the requests in it, and the description of an API.
+//! Fuzzes parsing of audit logs, the requests in them, and API descriptions.
 
 use std::sync::{LazyLock, Mutex};
 

@@ -1,5 +1,4 @@
-//! A backup of a ledger, restored. The sums behind its frames are made right: without that, nothing
-//! behind the first one would be looked at.
+//! Fuzzes restoring a ledger backup. Frame checksums are fixed up, or decoding would stop at the first frame.
 
 use multibeam_aggregator::store::restore;
 use sha2::{Digest, Sha256};

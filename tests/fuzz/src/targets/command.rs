@@ -1,4 +1,4 @@
-//! Commands and attachments from coordinators and workers: read, and applied one after the other.
+//! Fuzzes decoding ledger commands and attachments from coordinators and workers, and applying them in order.
 
 use multibeam_ledger::Ledger;
 use multibeam_model::attachment::Attachment;

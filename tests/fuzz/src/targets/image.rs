@@ -1,4 +1,4 @@
-//! Archives of images, their manifests, and their layers.
+//! Fuzzes reading container image archives, their manifests, and their layers.
 
 pub(crate) fn check(data: &[u8]) -> bool {
     let folder = std::env::temp_dir().join("multibeam-fuzz");

@@ -1,4 +1,4 @@
-//! JUnit files of any tool: read, and held against the rules.
+//! Fuzzes reading JUnit files from any tool, and checking them against the conformance rules.
 
 use multibeam_conformance::junit::Junit;
 

@@ -1,5 +1,4 @@
-//! Messages between coordinator and worker, either way. What can be read is written back and read
-//! the same.
+//! Fuzzes messages between coordinator and worker, in both directions. Every message that decodes must round-trip.
 
 use multibeam_model::link::{CoordinatorMessage, WorkerMessage};
 use multibeam_model::remark::Remark;

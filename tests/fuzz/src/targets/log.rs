@@ -1,4 +1,4 @@
-//! Logs of any tool: read, in one piece and byte by byte. Also what the pods of a probe print.
+//! Fuzzes parsing logs from any tool, both whole and byte by byte, and the output of probe pods.
 
 use std::io::{self, Read};
 use std::time::Duration;

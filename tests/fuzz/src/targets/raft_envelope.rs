@@ -1,4 +1,4 @@
-//! A message of raft as it came from another member.
+//! Fuzzes decoding a Raft message from another member.
 
 use bytes::Bytes;
 use multibeam_ledger::node::envelope::ReceivedMessage;

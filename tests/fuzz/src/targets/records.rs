@@ -1,4 +1,4 @@
-//! Our own files among the results, which `merge` and `report` read.
+//! Fuzzes parsing Multibeam's own result files, which `merge` and `report` read.
 
 use multibeam_evidence::cause::{ReportedFailure, cause};
 use multibeam_evidence::message::fold;

@@ -1,5 +1,4 @@
-//! A file of a suite or a plugin, of each kind, from which secrets are taken. It counts as
-//! accepted if a secret was found.
+//! Fuzzes redacting secrets from each kind of suite or plugin file. An input counts as accepted if a secret was found.
 
 use std::io::Cursor;
 use std::sync::LazyLock;

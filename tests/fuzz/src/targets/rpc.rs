@@ -1,4 +1,5 @@
-//! What a suite process sends in Ginkgo's default protocol, and the answers in the types that it has defined.
+//! Fuzzes the requests that a suite process sends in Ginkgo's default protocol, and the replies, which use the types
+//! that the process defined.
 
 use bytes::BytesMut;
 use multibeam_ginkgo::protocol::rpc::{Codec, NewerFields};

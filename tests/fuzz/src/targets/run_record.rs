@@ -1,4 +1,4 @@
-//! A run as an aggregator tells it: read, and taken up by a coordinator.
+//! Fuzzes decoding a run record from an aggregator, and a coordinator's takeover of that run.
 
 use std::time::Duration;
 

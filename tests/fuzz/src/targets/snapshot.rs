@@ -1,5 +1,5 @@
-//! A state as it came from another member. The hash after its first byte, the format, is made
-//! right: without that, nothing behind it would be looked at.
+//! Fuzzes decoding a ledger snapshot from another member. The hash after the leading format byte is fixed up, or
+//! decoding would stop there.
 
 use multibeam_ledger::Ledger;
 use sha2::{Digest, Sha256};

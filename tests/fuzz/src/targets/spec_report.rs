@@ -1,4 +1,4 @@
-//! What a suite process reports: read, and rendered into the files of a target.
+//! Fuzzes parsing the spec reports of a suite process, and rendering them into a target's result files.
 
 use bytes::Bytes;
 use multibeam_ginkgo::protocol;

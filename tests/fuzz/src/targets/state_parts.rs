@@ -1,5 +1,5 @@
-//! The parts of an incoming state, in any order. The first byte says what the receiver has, and
-//! whether the sums are made right: without that, hardly a part would be looked at.
+//! Fuzzes receiving the parts of a ledger snapshot, in any order. The first byte selects what the receiver already has,
+//! and whether checksums are fixed up, without which nearly every part would be rejected.
 
 use bytes::Bytes;
 use multibeam_aggregator::peers::PeerConfig;

@@ -1,4 +1,4 @@
-//! A run as a user submits it.
+//! Fuzzes decoding a run that a user submits.
 
 use multibeam_coordinator::spec::read_spec;
 use multibeam_proto::coordinator::v1::SubmitRequest;

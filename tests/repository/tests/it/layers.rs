@@ -1,6 +1,5 @@
-//! Checks the layers of the program's files. No file uses one that uses it, directly or indirectly, so each
-//! can be read knowing only those below it. And each layer (a top-level folder or file) uses only the layers
-//! that the table allows.
+//! Checks the layering of the binary's source files. They have no dependency cycles, so each can be read knowing only
+//! those below it. Each layer (a top-level directory or file) uses only the layers that the table allows.
 //!
 //! The source is read as tokens. A file uses another one if it names a path into it: `crate::terminal::warn`
 //! is in `terminal.rs`, which may re-export it from `terminal/notice.rs`. Tests may use everything.

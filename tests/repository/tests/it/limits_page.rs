@@ -1,5 +1,5 @@
-//! Each value on the page of limits is that of the constant which the comment beside it names. With `UPDATE=1`, the
-//! test writes the values of the constants into the page.
+//! Checks that each documented limit equals the constant named in the comment beside it. With `UPDATE=1`, the test
+//! writes the constants' values into the documentation.
 
 use std::collections::BTreeMap;
 use std::fs;

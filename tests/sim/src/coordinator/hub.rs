@@ -1,5 +1,4 @@
-//! The run in progress: the news of workers goes to the scheduler, and the scheduler's output goes to the
-//! committer.
+//! The run in progress: worker events go to the scheduler, and the scheduler's output goes to the committer.
 
 mod begin;
 

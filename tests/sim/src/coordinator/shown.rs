@@ -1,4 +1,4 @@
-//! What the active coordinator shows to watchers of the run.
+//! The status that the active coordinator publishes to watchers of the run.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,5 +1,5 @@
-//! What a new coordinator reads in the ledger. If it does not adopt the processes that earlier ones have left
-//! running, it waits until these are dead, and then counts their attempts as lost.
+//! A new coordinator's takeover of the run in the ledger. If it does not adopt the processes that earlier coordinators
+//! left running, it waits until these are dead, and then counts their attempts as lost.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

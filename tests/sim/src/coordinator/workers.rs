@@ -1,4 +1,4 @@
-//! The workers that the active coordinator knows, and the numbered delivery to each.
+//! The workers registered with the active coordinator, and sequenced message delivery to each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What goes wrong in a world, and when.
+//! Plans which faults occur in a simulated world, and when.
 
 use std::time::Duration;
 

@@ -1,5 +1,5 @@
-//! What a worker does when it meets a new coordinator: it lists its processes, so that they are adopted, or it
-//! ends them and says when all are dead.
+//! A worker's handover to a new coordinator: it either lists its processes for adoption, or terminates them and reports
+//! when all have exited.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,5 @@
-//! A small stand-in for an API server, for tests: it has TLS, some objects in memory, resource versions with
-//! conflicts, and a hook with which a test can make it misbehave. There are also proxies in front of it.
+//! A small fake Kubernetes API server for tests. It has TLS, in-memory objects, resource versions with conflicts, and a
+//! hook for injecting faults. Proxies can be put in front of it.
 
 #![allow(clippy::unwrap_used, reason = "a part of test programs: they may panic")]
 
@@ -133,7 +133,7 @@ struct State {
     breaks: VecDeque<bool>,
 }
 
-/// A running stand-in with its certificate authority.
+/// A running fake API server with its CA.
 pub struct FakeApiServer {
     /// The address that it listens on.
     pub address: SocketAddr,

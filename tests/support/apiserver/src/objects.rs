@@ -1,4 +1,4 @@
-//! The stand-in's objects, with those rules of the API that Multibeam relies on.
+//! The fake API server's object store, with the API semantics that Multibeam relies on.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,5 @@
-//! Pods of the stand-in: each is a directory, and a process on this machine for each container. The processes find the
-//! paths of their volumes there, because they are replaced in their command lines and environments.
+//! Runs the fake API server's pods: each is a directory, plus a local process per container. Volume paths in command
+//! lines and environments are rewritten to point into that directory.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};

@@ -1,4 +1,4 @@
-//! The part of a collection that a query asks for: selectors and pages.
+//! Selectors and pagination for the fake API server's list requests.
 
 use serde_json::Value;
 

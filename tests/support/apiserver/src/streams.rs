@@ -1,5 +1,5 @@
-//! Commands in pods and connections to them, over WebSocket with the protocols of Kubernetes: every message
-//! begins with the number of its channel.
+//! Pod exec and port forwarding over Kubernetes' WebSocket protocols, in which every message starts with its channel
+//! number.
 
 use std::process::Stdio;
 
@@ -29,7 +29,7 @@ use super::pods::Pod;
 type Socket = WebSocketStream<TokioIo<Upgraded>>;
 type Sender = SplitSink<Socket, Message>;
 
-/// What a client wants of a pod.
+/// The kind of stream that a client requests from a pod.
 pub(crate) enum PodStreamRequest {
     /// To run a command, and whether to get its standard output.
     Exec(Vec<String>, bool),

@@ -1,4 +1,4 @@
-//! How fast writes become durable, compared with what the disk itself can do.
+//! Measures how fast ledger writes become durable, compared with the raw disk.
 //!
 //! ```console
 //! cargo run --release -p multibeam-bench-ledger --bin disk-speed [directory]
@@ -99,7 +99,7 @@ fn measure(dir: &Path) -> Outcome<()> {
     Ok(())
 }
 
-/// A store that gets entries.
+/// Appends entries to a store.
 struct StoreWriter {
     store: Store,
     last: u64,

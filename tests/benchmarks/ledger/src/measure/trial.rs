@@ -1,5 +1,4 @@
-//! Kills members while reports arrive at a steady rate. Afterwards, no report that was answered may be
-//! missing.
+//! Kills members while reports arrive at a constant rate. Afterwards, no acknowledged report may be missing.
 //!
 //! At this rate the ledger gets a thousand entries per second, including assignments. So snapshots and log
 //! compactions, which happen every 10,000 entries, also occur in every step of a few seconds.

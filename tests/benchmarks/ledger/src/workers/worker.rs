@@ -36,7 +36,7 @@ const QUEUE: usize = 64;
 /// The default interval between heartbeats.
 const HEARTBEAT: Duration = Duration::from_secs(5);
 
-/// What all workers share.
+/// The state that all workers share.
 pub(super) struct SharedWorkload {
     pub(super) suite: Suite,
     /// Compressed reports, which are used in turn.

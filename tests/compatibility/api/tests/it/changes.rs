@@ -1,4 +1,4 @@
-//! Tests of the check itself: two small crates are changed in many ways, each in a module of its own.
+//! Tests the API compatibility check itself: two small crates are changed in many ways, each in a module of its own.
 
 use std::fs;
 use std::process::Command;

@@ -1,4 +1,4 @@
-//! Everything that programs of users rely on is still as in the last release. Additions are allowed.
+//! Every interface that users' scripts rely on is unchanged since the last release. Additions are allowed.
 
 mod commands;
 mod documents;

@@ -1,5 +1,5 @@
 //! Services of two versions work together, as they have to during an upgrade. `tests/compatibility/upgrade` builds the
-//! last release, and sets `MULTIBEAM_RELEASED` to the path of its program.
+//! last release, and sets `MULTIBEAM_RELEASED` to the path of its binary.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

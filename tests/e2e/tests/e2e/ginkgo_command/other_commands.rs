@@ -1,4 +1,4 @@
-//! Builds, `version`, what is handed to the real `ginkgo`, and the coverage of shards.
+//! `multibeam ginkgo build` and `version`, commands delegated to the real `ginkgo`, and code coverage across shards.
 
 use std::fs;
 

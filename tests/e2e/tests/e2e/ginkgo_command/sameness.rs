@@ -1,4 +1,5 @@
-//! What suites and scripts rely on under `ginkgo`: places of files, masks, readers, and the meaning of a command line.
+//! Behavior of `ginkgo` that suites and scripts rely on: file locations, masked values, output pipes, and command-line
+//! parsing.
 
 use multibeam_e2e::{Program, suites};
 

@@ -1,4 +1,4 @@
-//! The ways in which `multibeam ginkgo` runs a suite: directly in one process or in several, and with the engine.
+//! The execution modes of `multibeam ginkgo`: directly in one process or in several, and with the engine.
 
 use std::fs;
 use std::os::unix::process::CommandExt as _;

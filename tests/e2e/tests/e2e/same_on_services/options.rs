@@ -1,4 +1,4 @@
-//! Ids, options, and what is refused.
+//! Run ids and options on services, and the options that services refuse.
 
 use multibeam_e2e::{Results, wait_for};
 use serde_json::{Value, json};

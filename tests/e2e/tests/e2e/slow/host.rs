@@ -1,4 +1,4 @@
-//! What suites get from the host that they run on, and what they do not get.
+//! Which settings, tools, and libraries suites inherit from their host.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};

@@ -1,4 +1,4 @@
-//! Tests that search for faults in generated cases. `make soak` runs each of them for an hour.
+//! Property and differential tests on generated cases. `make soak` runs each of them for an hour.
 
 mod certification;
 mod clusters;

@@ -1,4 +1,4 @@
-//! Disks that stall, or lack something. `disk.c` lists them.
+//! Simulates disks that stall or lack a feature. `disk.c` lists the variants.
 
 use std::path::PathBuf;
 use std::process::Command;

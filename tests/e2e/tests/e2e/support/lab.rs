@@ -1,4 +1,4 @@
-//! Clusters for tests: stand-ins for API servers, each with its own identity.
+//! Clusters for tests: fake API servers, each with its own identity.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

@@ -1,4 +1,4 @@
-//! The nights of a small matrix. They can be run for real, or written as files, which is much faster.
+//! The nightly runs of a small matrix. They can be executed, or written directly as files, which is much faster.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

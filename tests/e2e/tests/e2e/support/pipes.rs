@@ -1,4 +1,4 @@
-//! A reader that keeps a program waiting.
+//! Reads a command's output slowly through a small pipe, to test how the command handles backpressure.
 
 use std::io::{self, Read as _, Write as _};
 use std::process::Command;

@@ -80,7 +80,7 @@ pub(crate) fn guards(directory: &Path) -> Vec<Process> {
     all(directory).into_iter().filter(guards).collect()
 }
 
-/// Ends the program of a detached run that a failed test has left.
+/// Terminates a detached run that a failed test has left behind.
 pub(crate) struct DetachedRunGuard<'a>(pub(crate) &'a Scratch);
 
 impl Drop for DetachedRunGuard<'_> {

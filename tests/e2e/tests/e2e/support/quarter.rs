@@ -1,5 +1,5 @@
-//! A quarter of the conformance-shaped suite. A spec costs much processor time where unoptimised
-//! services handle it, and a fault needs only a run that lasts long enough.
+//! A quarter of the suite that imitates the conformance tests. Each spec costs much CPU time in unoptimized services,
+//! and fault injection only needs a run that lasts long enough.
 
 use multibeam_e2e::{RunFile, suites};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Data that users of earlier releases have on disk. There is one folder in `tests/compatibility/stored` for each release.
+//! Data that users of earlier releases have on disk. `tests/compatibility/stored` has one directory for each release.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};

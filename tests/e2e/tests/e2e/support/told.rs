@@ -1,4 +1,4 @@
-//! Runs specs that print and save secrets as a plan says, and checks what becomes of them.
+//! Runs specs that print and save secrets according to a plan, and checks that the secrets are redacted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

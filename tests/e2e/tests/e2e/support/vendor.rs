@@ -1,4 +1,5 @@
-//! A vendor that certifies its builds of Kubernetes. The shaped suite stands in for their `e2e.test`.
+//! A vendor that certifies its builds of Kubernetes. A suite that imitates the conformance tests replaces their
+//! `e2e.test`.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

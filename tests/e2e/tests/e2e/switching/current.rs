@@ -1,4 +1,4 @@
-//! Which run a cluster has, and what `delete` waits for.
+//! How Sonobuoy-style commands find a cluster's current run, and what `delete` waits for.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};

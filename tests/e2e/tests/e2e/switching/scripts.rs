@@ -1,4 +1,4 @@
-//! The sequences of commands that projects have in their scripts, and what these look for.
+//! Command sequences from real projects' scripts, and the output that these scripts expect.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;

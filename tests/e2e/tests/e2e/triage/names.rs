@@ -1,4 +1,4 @@
-//! What people and other tools write finds the spec that they mean.
+//! Spec names written by users and by other tools resolve to the intended specs.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! An option takes effect however the run goes on, and every command shows the same conclusion.
+//! Options stay in effect when a run is resumed, saved, or attached to, and every command shows the same conclusion.
 
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};

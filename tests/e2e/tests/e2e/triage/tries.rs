@@ -1,4 +1,4 @@
-//! Tries and rounds test the same as the first run, and leave its files alone.
+//! Retries and repeated rounds test the same thing as the original run, and leave its files unchanged.
 
 use multibeam_e2e::{Scratch, suites};
 

@@ -1,5 +1,5 @@
-//! The beginning of the run at a coordinator: from nothing, with the processes that an earlier one has left, or
-//! once none of them can be alive.
+//! Starts the run on a coordinator: from scratch, by adopting an earlier coordinator's processes, or after these must
+//! have exited.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;

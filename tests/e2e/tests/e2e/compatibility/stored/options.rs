@@ -1,5 +1,5 @@
-//! What was new in the data of 0.5.0: the options and conclusions of runs, attachments in a ledger, the runs of a
-//! matrix, and the directory of a site.
+//! Reads stored data introduced in 0.5.0: run options and conclusions, ledger attachments, matrix runs, and site
+//! directories.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,5 +1,5 @@
-//! What was new in the data of 0.6.0: withdrawn skips and provisional reports in a ledger, the phase of a run, and the
-//! targets that a run was expected to have.
+//! Reads stored data introduced in 0.6.0: withdrawn skips and provisional reports in a ledger, the phase of a run, and
+//! a run's expected targets.
 
 use std::collections::BTreeSet;
 use std::fs;

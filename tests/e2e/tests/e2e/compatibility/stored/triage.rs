@@ -1,4 +1,4 @@
-//! The findings of tries, rounds, and notes that earlier releases have stored, and the records of their jobs.
+//! Reads the triage results (retries, repeated rounds, and known failures) and job records of earlier releases.
 
 use std::fs;
 

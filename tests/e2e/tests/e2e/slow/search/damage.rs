@@ -1,7 +1,7 @@
-//! Damaged results never pass as others.
+//! Corrupted results never cause a false pass.
 //!
-//! A case takes real results, a form (a folder or an archive), one damage, and a command. The command's answer must be
-//! the one for the undamaged results, or must not be "passed".
+//! A case combines real results, a form (a directory or an archive), one corruption, and a command. The command must
+//! give the same answer as for the intact results, or must not answer "passed".
 
 mod harm;
 mod samples;

@@ -1,4 +1,4 @@
-//! Generated suites give what the real `ginkgo` gives.
+//! A differential test: generated suites give the same results under Multibeam and the real `ginkgo`.
 //!
 //! A case is a few steps with one cache. In each step both programs run the same suite with the same options, and
 //! between the steps the suite or the options change. A case that fails prints a shell script that repeats it.

@@ -1,4 +1,4 @@
-//! Generated secrets go, and nothing else changes.
+//! Generated secrets are redacted, and nothing else changes.
 
 use fastrand::Rng;
 use multibeam_e2e::search;

@@ -1,4 +1,4 @@
-//! What disks, networks, and scripts do to files.
+//! The ways in which disks, networks, and scripts corrupt files.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,4 @@
-//! Real results of passed and of failed runs. Each sample is a folder.
+//! Real results of passed and of failed runs. Each sample is a directory.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;

@@ -1,7 +1,7 @@
-//! Makes small suites, and changes them as a variable or a file would.
+//! Generates small suites, and mutates them as an environment variable or a file would.
 //!
-//! Each case uses only a few kinds of trouble. With all of them at once nearly every suite would fail, and a false
-//! pass could not show.
+//! Each case uses only a few kinds of misbehavior. With all of them at once nearly every suite would fail, which would
+//! hide false passes.
 
 use fastrand::Rng;
 

@@ -1,8 +1,8 @@
-//! Holds what Multibeam did against what `ginkgo` did.
+//! Compares Multibeam's behavior with that of `ginkgo`.
 //!
-//! Most steps have one right outcome. After a crash `ginkgo` has no report, and when several processes stop early,
-//! timing decides which specs have run. Such a step is held against a run of the calm suite, which does all that
-//! the real one could do.
+//! Most steps have one correct outcome. But after a crash `ginkgo` has no report, and when several processes stop
+//! early, timing decides which specs have run. Such a step is compared with a run of the "calm" variant of the suite,
+//! which never crashes or stops early, and so runs everything that the original could.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;

@@ -1,4 +1,4 @@
-//! What a user asks for, and how each program is told.
+//! The options of a generated case, and how they are passed to `ginkgo` and to Multibeam.
 
 use std::path::Path;
 

@@ -1,4 +1,4 @@
-//! What a command has left: its exit status, the suite's trace, and reports.
+//! The artifacts of a command: its exit status, the suite's trace, and its reports.
 
 use std::fs;
 use std::path::Path;

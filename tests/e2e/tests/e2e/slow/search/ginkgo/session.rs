@@ -1,4 +1,4 @@
-//! Runs the commands of one case. Each is a line for a shell, so what a failure prints is what has run.
+//! Runs the commands of one case as shell lines, so that a failure can print exactly what ran.
 
 use std::collections::BTreeSet;
 use std::fs;

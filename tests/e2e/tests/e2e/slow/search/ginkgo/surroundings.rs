@@ -1,4 +1,5 @@
-//! A suite sees the same surroundings under both commands, and a script finds the same files and figures afterwards.
+//! A suite sees the same environment under `ginkgo` and `multibeam ginkgo`, and a script finds the same files and
+//! numbers afterwards.
 
 use std::collections::BTreeSet;
 use std::fs;
