@@ -5,37 +5,37 @@ use crate::human::{ByteSize, HumanDuration};
 use crate::render::quote;
 use crate::suggest;
 use crate::table::{AUTO, Extra, OFF, Object, Rule, Ty};
-use crate::yaml::{Kind, Node, Pos, Span};
+use crate::yaml::{Kind, Node, NodeType, Pos, Span};
 
 /// Reports everything in the node that does not match the type.
 pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
     match ty {
         Ty::Const(text) => {
             if node.string() != Some(text) {
-                wrong_type(node, path, &quote(text), sink);
+                wrong_type(node, path, ExpectedType::Other(&quote(text)), sink);
             }
         }
         Ty::Text => {
             if node.string().is_none() {
-                wrong_type(node, path, "a string", sink);
+                wrong_type(node, path, ExpectedType::String, sink);
             }
         }
         Ty::Ruled(rule) => check_string_rule(node, rule, path, sink),
         Ty::Scalar => {
             if node.scalar().is_none() {
-                wrong_type(node, path, "a string, number, or boolean", sink);
+                wrong_type(node, path, ExpectedType::Other("a string, number, or boolean"), sink);
             }
         }
         Ty::Bool => {
             if node.boolean().is_none() {
-                wrong_type(node, path, "true or false", sink);
+                wrong_type(node, path, ExpectedType::Boolean, sink);
             }
         }
         Ty::Int { min, max } => check_integer(node, (*min, *max), path, sink),
         Ty::IntOrAuto { .. } if node.string() == Some(AUTO) => {}
         Ty::IntOrAuto { min, max } => match node.integer() {
             Some(_) => check_integer(node, (*min, *max), path, sink),
-            None => wrong_type(node, path, "a whole number or auto", sink),
+            None => wrong_type(node, path, ExpectedType::IntegerOrAuto, sink),
         },
         Ty::Duration { min, max } => check_duration(node, (*min, *max), false, path, sink),
         Ty::DurationOrOff { min, max } => check_duration(node, (*min, *max), true, path, sink),
@@ -54,7 +54,7 @@ pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
                             suggest::hint(actual, choices),
                         );
                     }
-                    None => wrong_type(node, path, &expected, sink),
+                    None => wrong_type(node, path, ExpectedType::Other(&expected), sink),
                 }
             }
         }
@@ -69,7 +69,7 @@ pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
                     check(node, item, &format!("{path}[{index}]"), sink);
                 }
             }
-            _ => wrong_type(node, path, "a list", sink),
+            _ => wrong_type(node, path, ExpectedType::List, sink),
         },
         Ty::Object(object) => check_mapping(node, object, path, sink),
     }
@@ -77,7 +77,7 @@ pub(crate) fn check(node: &Node, ty: &Ty, path: &str, sink: &mut Sink<'_>) {
 
 fn check_mapping(node: &Node, object: &Object, path: &str, sink: &mut Sink<'_>) {
     let Kind::Map(entries) = &node.kind else {
-        wrong_type(node, path, "a mapping", sink);
+        wrong_type(node, path, ExpectedType::Other("a mapping"), sink);
         return;
     };
     let child_path = |key: &str| match path {
@@ -146,21 +146,50 @@ fn start_span(node: &Node) -> Span {
     }
 }
 
-fn wrong_type(node: &Node, path: &str, expected: &str, sink: &mut Sink<'_>) {
+/// The type that a key requires.
+#[derive(Clone, Copy)]
+enum ExpectedType<'a> {
+    String,
+    List,
+    Boolean,
+    Integer,
+    IntegerOrAuto,
+    /// A type that has no hints of its own, with its description.
+    Other(&'a str),
+}
+
+impl<'a> ExpectedType<'a> {
+    fn description(self) -> &'a str {
+        match self {
+            Self::String => "a string",
+            Self::List => "a list",
+            Self::Boolean => "true or false",
+            Self::Integer => "a whole number",
+            Self::IntegerOrAuto => "a whole number or auto",
+            Self::Other(description) => description,
+        }
+    }
+}
+
+fn wrong_type(node: &Node, path: &str, expected: ExpectedType<'_>, sink: &mut Sink<'_>) {
     let actual = match node.scalar() {
         Some(text) => format!("{} ({})", node.describe(), quote(text)),
         None => node.describe().to_owned(),
     };
-    let hint = match (expected, node.describe()) {
-        ("a string", "a number" | "a boolean") => Some("put it in quotes".to_owned()),
-        ("a string", "a list") => Some("put text that starts with [ in quotes".to_owned()),
-        ("a string", "a mapping") => {
+    let hint = match (expected, node.node_type()) {
+        (ExpectedType::String, NodeType::Number | NodeType::Boolean) => {
+            Some("put it in quotes".to_owned())
+        }
+        (ExpectedType::String, NodeType::List) => {
+            Some("put text that starts with [ in quotes".to_owned())
+        }
+        (ExpectedType::String, NodeType::Mapping) => {
             Some("put text that starts with { or contains \": \" in quotes".to_owned())
         }
-        ("a list", "a string" | "a number" | "a boolean") => Some(
+        (ExpectedType::List, NodeType::String | NodeType::Number | NodeType::Boolean) => Some(
             "write a list, even for one entry: [...] or \"- ...\" on a line of its own".to_owned(),
         ),
-        ("true or false", "a string") => match node.scalar() {
+        (ExpectedType::Boolean, NodeType::String) => match node.scalar() {
             Some("yes" | "Yes" | "on" | "On" | "y") => Some("write true".to_owned()),
             Some("no" | "No" | "off" | "Off" | "n") => Some("write false".to_owned()),
             Some(text) if node.plain().is_none() && matches!(text, "true" | "false") => {
@@ -168,16 +197,18 @@ fn wrong_type(node: &Node, path: &str, expected: &str, sink: &mut Sink<'_>) {
             }
             _ => None,
         },
-        ("a whole number" | "a whole number or auto", "a string") => match node.scalar() {
-            Some(text) if text.contains("${") => {
-                Some("a matrix cannot set numbers; write separate targets instead".to_owned())
+        (ExpectedType::Integer | ExpectedType::IntegerOrAuto, NodeType::String) => {
+            match node.scalar() {
+                Some(text) if text.contains("${") => {
+                    Some("a matrix cannot set numbers; write separate targets instead".to_owned())
+                }
+                Some(text) if node.plain().is_none() && text.parse::<i64>().is_ok() => {
+                    Some("remove the quotes".to_owned())
+                }
+                _ => None,
             }
-            Some(text) if node.plain().is_none() && text.parse::<i64>().is_ok() => {
-                Some("remove the quotes".to_owned())
-            }
-            _ => None,
-        },
-        (_, "nothing") => Some("remove the key, or give it a value".to_owned()),
+        }
+        (_, NodeType::Null) => Some("remove the key, or give it a value".to_owned()),
         _ => None,
     };
     let span = match node.kind {
@@ -185,12 +216,13 @@ fn wrong_type(node: &Node, path: &str, expected: &str, sink: &mut Sink<'_>) {
         Kind::List(_) | Kind::Map(_) => start_span(node),
     };
     let path = if path.is_empty() { "the file" } else { path };
+    let expected = expected.description();
     sink.error(Code::WrongType, span, format!("{path}: expected {expected}, found {actual}"), hint);
 }
 
 fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut Sink<'_>) {
     match node.string() {
-        None => wrong_type(node, path, "a string", sink),
+        None => wrong_type(node, path, ExpectedType::String, sink),
         Some(text) if !(rule.allows)(text) => {
             let message = format!("{path}: {} is not {}", quote(text), rule.what);
             sink.error(Code::BadValue, node.span, message, Some(rule.hint.to_owned()));
@@ -201,7 +233,7 @@ fn check_string_rule(node: &Node, rule: &Rule, path: &str, sink: &mut Sink<'_>) 
 
 fn check_integer(node: &Node, (min, max): (i64, i64), path: &str, sink: &mut Sink<'_>) {
     match node.integer() {
-        None => wrong_type(node, path, "a whole number", sink),
+        None => wrong_type(node, path, ExpectedType::Integer, sink),
         Some(n) if n < i128::from(min) || n > i128::from(max) => {
             let message = format!("{path}: {n} is not between {min} and {max}");
             sink.error(Code::BadValue, node.span, message, None);
@@ -221,7 +253,12 @@ fn check_duration(
 ) {
     let or_off = if allows_off { " or off" } else { "" };
     let Some(text) = unit_text(node) else {
-        return wrong_type(node, path, &format!("a duration such as 90s{or_off}"), sink);
+        return wrong_type(
+            node,
+            path,
+            ExpectedType::Other(&format!("a duration such as 90s{or_off}")),
+            sink,
+        );
     };
     if allows_off && text == OFF {
         return;
@@ -242,7 +279,7 @@ fn check_duration(
 
 fn check_size(node: &Node, (min, max): (ByteSize, ByteSize), path: &str, sink: &mut Sink<'_>) {
     let Some(text) = unit_text(node) else {
-        return wrong_type(node, path, "a size such as 64MiB", sink);
+        return wrong_type(node, path, ExpectedType::Other("a size such as 64MiB"), sink);
     };
     match text.parse::<ByteSize>() {
         Err(error) => {

@@ -12,3 +12,4 @@ pub use load::load;
 pub use node::{Entry, Kind, Node, Spanned};
 
 pub use crate::position::{Pos, Span};
+pub(crate) use node::NodeType;

@@ -145,6 +145,25 @@ impl Cause {
     }
 }
 
+/// The warning that clusters have no worker. Events and status snapshots cannot get a new variant or field, so it
+/// travels as text, also between releases.
+pub(crate) struct MissingWorkers<'a> {
+    pub(crate) clusters: Vec<&'a str>,
+}
+
+impl<'a> MissingWorkers<'a> {
+    const PREFIX: &'static str = "waiting for a worker of cluster ";
+
+    pub(crate) fn encode(&self) -> String {
+        format!("{}{}", Self::PREFIX, self.clusters.join(", "))
+    }
+
+    /// Returns `None` for any other warning.
+    pub(crate) fn decode(warning: &'a str) -> Option<Self> {
+        Some(Self { clusters: warning.strip_prefix(Self::PREFIX)?.split(", ").collect() })
+    }
+}
+
 // Released names of renamed items, grouped by the module that exports them.
 
 pub(crate) mod command_names {

@@ -115,7 +115,7 @@ pub(crate) fn read_duration_or_size<T: FromStr>(node: &Node, key: &str) -> Optio
 /// Warns about a number whose text matters: `1.30` without quotes stays 1.30 here, but other YAML readers
 /// make it 1.3.
 pub(crate) fn warn_if_number_needs_quotes(node: &Node, sink: &mut Sink<'_>) {
-    let Some(text) = node.plain().filter(|_| node.describe() == "a number") else {
+    let Some(text) = node.plain().filter(|_| node.is_number()) else {
         return;
     };
     let round_trips = text.parse::<f64>().is_ok_and(|n| n.to_string() == text);

@@ -83,7 +83,7 @@ impl Node {
     /// The text of a scalar that is a string by YAML's rules.
     pub fn string(&self) -> Option<&str> {
         match &self.kind {
-            Kind::Scalar { text, plain, .. } if !plain || plain_type(text) == "a string" => {
+            Kind::Scalar { text, plain, .. } if !plain || plain_type(text) == NodeType::String => {
                 Some(text)
             }
             _ => None,
@@ -121,10 +121,21 @@ impl Node {
 
     /// What the node is, in words, for "expected X, found Y".
     pub fn describe(&self) -> &'static str {
+        self.node_type().description()
+    }
+
+    /// Whether YAML reads the node as a number of any kind.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_number(&self) -> bool {
+        self.node_type() == NodeType::Number
+    }
+
+    pub(crate) fn node_type(&self) -> NodeType {
         match &self.kind {
-            Kind::List(_) => "a list",
-            Kind::Map(_) => "a mapping",
-            Kind::Scalar { plain: false, .. } => "a string",
+            Kind::List(_) => NodeType::List,
+            Kind::Map(_) => NodeType::Mapping,
+            Kind::Scalar { plain: false, .. } => NodeType::String,
             Kind::Scalar { text, .. } => plain_type(text),
         }
     }
@@ -150,6 +161,30 @@ impl Node {
                 }
             }
             _ => self.span,
+        }
+    }
+}
+
+/// The type of a node by YAML 1.2's core schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum NodeType {
+    Null,
+    Boolean,
+    Number,
+    String,
+    List,
+    Mapping,
+}
+
+impl NodeType {
+    fn description(self) -> &'static str {
+        match self {
+            Self::Null => "nothing",
+            Self::Boolean => "a boolean",
+            Self::Number => "a number",
+            Self::String => "a string",
+            Self::List => "a list",
+            Self::Mapping => "a mapping",
         }
     }
 }
@@ -182,24 +217,24 @@ fn is_float(text: &str) -> bool {
 }
 
 /// The type of an unquoted scalar by YAML 1.2's core schema.
-fn plain_type(text: &str) -> &'static str {
+fn plain_type(text: &str) -> NodeType {
     match text {
-        _ if is_null(text) => "nothing",
-        "true" | "True" | "TRUE" | "false" | "False" | "FALSE" => "a boolean",
-        _ if is_integer(text) || is_float(text) => "a number",
+        _ if is_null(text) => NodeType::Null,
+        "true" | "True" | "TRUE" | "false" | "False" | "FALSE" => NodeType::Boolean,
+        _ if is_integer(text) || is_float(text) => NodeType::Number,
         _ if text
             .strip_prefix("0x")
             .is_some_and(|h| !h.is_empty() && h.bytes().all(|b| b.is_ascii_hexdigit())) =>
         {
-            "a number"
+            NodeType::Number
         }
         _ if text
             .strip_prefix("0o")
             .is_some_and(|o| !o.is_empty() && o.bytes().all(|b| (b'0'..=b'7').contains(&b))) =>
         {
-            "a number"
+            NodeType::Number
         }
-        _ => "a string",
+        _ => NodeType::String,
     }
 }
 
@@ -230,7 +265,7 @@ mod tests {
             ("30s", "a string"),
             ("e3", "a string"),
         ] {
-            assert_eq!(plain_type(text), kind, "{text:?}");
+            assert_eq!(plain_type(text).description(), kind, "{text:?}");
         }
     }
 }

@@ -7,6 +7,7 @@ use super::{
     ClusterStatus, Failure, Outlook, Queue, RefusedWorker, RunStatus, RunningSpec, SessionStatus,
     Silence, TargetStatus, UnsealedAttempt,
 };
+use crate::compat::MissingWorkers;
 use crate::counted::LedgerCounts;
 use crate::event::{Event, EventKind, Phase, Work};
 use crate::ids::{AttemptId, ClusterId, TargetId};
@@ -384,13 +385,11 @@ impl RunStatus {
     /// Takes a cluster out of the warning that it has no worker.
     fn clear_no_worker_warning(&mut self, cluster: &str) {
         self.warnings.retain_mut(|warning| {
-            let Some(clusters) = warning.strip_prefix(NO_WORKER_WARNING_PREFIX) else {
-                return true;
-            };
-            let others: Vec<&str> = clusters.split(", ").filter(|name| *name != cluster).collect();
-            let keep_warning = !others.is_empty();
-            *warning = waiting_for(&others);
-            keep_warning
+            let Some(mut missing) = MissingWorkers::decode(warning) else { return true };
+            missing.clusters.retain(|name| *name != cluster);
+            let is_still_missing = !missing.clusters.is_empty();
+            *warning = missing.encode();
+            is_still_missing
         });
     }
 
@@ -408,13 +407,10 @@ impl RunStatus {
     }
 }
 
-/// This prefix must not change: events and snapshots carry warnings as text, also between versions.
-const NO_WORKER_WARNING_PREFIX: &str = "waiting for a worker of cluster ";
-
 /// The warning that these clusters have no worker. It is withdrawn when one joins.
 #[must_use]
 pub fn waiting_for(clusters: &[&str]) -> String {
-    format!("{NO_WORKER_WARNING_PREFIX}{}", clusters.join(", "))
+    MissingWorkers { clusters: clusters.to_vec() }.encode()
 }
 
 /// Older coordinators do not send a start time, so fall back to the time of the event.

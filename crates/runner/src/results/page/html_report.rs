@@ -12,13 +12,13 @@ use multibeam_report::input::Run;
 use multibeam_report::reading::Failure;
 use multibeam_results::TargetJson;
 use multibeam_results::layout::RUN_JSON;
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::run_data::{read_target_report, with_shared_skips};
 use crate::results::certification::{CertificationAnswer, read_certification_answers};
 use crate::results::runs::read::RunResults;
 use crate::support::files::read;
+use crate::support::json_object::JsonObject;
 
 /// The path and the findings of a run's HTML report.
 #[derive(Debug, Default)]
@@ -110,9 +110,15 @@ impl HtmlReport {
             Vec::from_iter(self.by_cluster.iter().filter(|target| target.has_several_clusters()));
         let mut rows = multi_cluster.iter().flat_map(|target| &target.clusters);
         let has_failures = rows.any(|row| !row.failures.is_empty());
-        let summary =
-            prepend_key(summary, "byCluster", if has_failures { &multi_cluster[..] } else { &[] });
-        prepend_key(&summary, "causes", &self.causes)
+        let extend = || {
+            let mut object: JsonObject = serde_json::from_str(summary)?;
+            let added_clusters = has_failures && object.prepend("byCluster", &multi_cluster)?;
+            let added_causes = !self.causes.is_empty() && object.prepend("causes", &self.causes)?;
+            (added_clusters || added_causes)
+                .then(|| serde_json::to_string_pretty(&object))
+                .transpose()
+        };
+        extend().ok().flatten().map_or_else(|| summary.to_owned(), |json| json + "\n")
     }
 
     /// The message of a failure for a summary. If no cause is known, a last line names the step in which the spec
@@ -142,18 +148,6 @@ impl HtmlReport {
         failures
             .filter_map(|test| Some((failed_specs.remove(&squeeze(&test.name))?, test)))
             .collect()
-    }
-}
-
-/// Inserts `key: list` at the start of a JSON object, unless the list is empty or the key exists.
-fn prepend_key<T: Serialize>(object: &str, key: &str, list: &[T]) -> String {
-    let keys = || serde_json::from_str::<BTreeMap<String, IgnoredAny>>(object).unwrap_or_default();
-    let entry = serde_json::to_string_pretty(&BTreeMap::from([(key, list)])).unwrap_or_default();
-    match entry.strip_suffix("\n}").zip(object.strip_prefix('{')) {
-        Some((entry, existing_entries)) if !list.is_empty() && !keys().contains_key(key) => {
-            format!("{entry},{existing_entries}")
-        }
-        _ => object.to_owned(),
     }
 }
 
