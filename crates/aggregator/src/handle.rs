@@ -22,7 +22,7 @@ use tokio::time::Instant;
 use crate::actor::shared::SharedLedgerState;
 use crate::actor::{NodeRequest, OwnerRequest, is_large_command};
 use crate::error::{Leader, LedgerError};
-use crate::metrics::{WriteMetrics, new_commit_time_histogram};
+use crate::histograms::{WriteMetrics, new_commit_time_histogram};
 
 /// How the ledger ended, once it has.
 pub(crate) type ExitResult = Option<Result<(), Arc<LedgerError>>>;

@@ -21,6 +21,7 @@ mod actor;
 mod compat;
 mod error;
 mod handle;
+mod histograms;
 mod metrics;
 pub mod peers;
 pub mod render;

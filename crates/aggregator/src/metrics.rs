@@ -1,7 +1,6 @@
 //! The aggregator's Prometheus metrics.
 
 use std::fmt;
-use std::time::Duration;
 
 use multibeam_ledger::node::Role;
 use multibeam_model::record::AttemptState;
@@ -9,44 +8,10 @@ use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
-use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::{Registry, Unit};
 
 use crate::handle::Handle;
-
-/// The histogram's buckets, in seconds: from a fast disk to an election.
-const LATENCY_BUCKETS: [f64; 9] = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.2, 1.0, 5.0];
-
-/// How long commits take.
-pub(crate) fn new_commit_time_histogram() -> Histogram {
-    Histogram::new(LATENCY_BUCKETS)
-}
-
-/// The histogram's buckets for the number of entries in one write.
-const ENTRY_COUNT_BUCKETS: [f64; 10] = [1.0, 2.0, 4.0, 8.0, 16.0, 32.0, 64.0, 128.0, 256.0, 512.0];
-
-/// The writes that are synced: how long each takes, and how many entries share it.
-#[derive(Clone, Debug)]
-pub(crate) struct WriteMetrics {
-    seconds: Histogram,
-    entries: Histogram,
-}
-
-impl Default for WriteMetrics {
-    fn default() -> Self {
-        Self {
-            seconds: Histogram::new(LATENCY_BUCKETS),
-            entries: Histogram::new(ENTRY_COUNT_BUCKETS),
-        }
-    }
-}
-
-impl WriteMetrics {
-    pub(crate) fn observe(&self, entries: usize, duration: Duration) {
-        self.seconds.observe(duration.as_secs_f64());
-        self.entries.observe(entries as f64);
-    }
-}
+use crate::histograms::WriteMetrics;
 
 impl Handle {
     /// Registers `ledger_commit_seconds` (from a proposal to its answer), `ledger_write_*` (synced writes), `raft_*`

@@ -17,24 +17,11 @@ use multibeam_probe::suspicion::Suspicions;
 use regex::Regex;
 
 pub use crate::compat::cause_names::*;
+pub use crate::failure_patterns::{REFUSED, TESTS_ADMISSION, TIMEOUT_MESSAGE};
 use crate::record::{Evidence, IncidentKind, Obstacle, ObstacleKind as Kind, Spec};
 use crate::signs::{self, PrintedEvent, Sign};
 use crate::titles::{self, Title};
 use crate::{SECOND, compile_regex};
-
-/// Matches failure messages that indicate a timeout.
-pub static TIMEOUT_MESSAGE: LazyLock<Regex> = LazyLock::new(|| {
-    compile_regex(
-        r"(?i)timed out|timeout|deadline|wait|gave up|pending|not (?:running|ready|available|started)|never became|failed to (?:start|run|become)",
-    )
-});
-
-/// A pattern for admission rejections, including the name of the rejecting policy or webhook.
-pub const REFUSED: &str = r#"violates PodSecurity|admission webhook "[^"]+" denied the request|(?:exceeded|failed) quota|unable to validate against any|ValidatingAdmissionPolicy '[^']+' with binding"#;
-
-/// A pattern for the names of specs that provoke admission rejections on purpose. It does not match a rejection
-/// message.
-pub const TESTS_ADMISSION: &str = r"(?:^|\] )(?:AdmissionWebhook|\w+AdmissionPolicy|ResourceQuota) [^']|should surface a failure condition";
 
 /// How many rejections a spec's log must show if its failure message shows none.
 const MIN_REJECTIONS: usize = 5;

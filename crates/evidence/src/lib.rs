@@ -10,6 +10,7 @@
 
 pub mod cause;
 mod compat;
+mod failure_patterns;
 mod incidents;
 pub mod message;
 #[doc(hidden)]

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use crate::cause::{REFUSED, TESTS_ADMISSION, TIMEOUT_MESSAGE};
+use crate::failure_patterns::{REFUSED, TESTS_ADMISSION, TIMEOUT_MESSAGE};
 use crate::obstacle::MISSING_IMAGE;
 use crate::{compile_regex, titles};
 

@@ -37,8 +37,8 @@ pub fn junit(grid: &Grid<'_>, digest: &Digest) -> String {
 
 pub(crate) mod root_names {
     pub use crate::digest::{TargetDigest as TargetNews, TestDigest as TestNews};
-    pub use crate::grid::GridQuery as Wanted;
     pub use crate::load::LoadedResults as Loaded;
+    pub use crate::query::GridQuery as Wanted;
     pub use crate::results::CellOutcome as Sign;
     pub use crate::series::header::ColumnHeader as Head;
 }

@@ -1,23 +1,17 @@
-//! Decides from the test history whether the CI gate (`multibeam grid --gate`) passes, and lists the reasons if it does
-//! not.
+//! The reasons why `multibeam grid --gate` does not pass. Every output format shows them.
 
-use std::collections::BTreeMap;
 use std::fmt;
 
-use multibeam_compare::show::gaps::describe_stop_cause;
 use multibeam_reader::recorded::MatrixScope;
-use multibeam_text::{count, plural};
 use serde::Serialize;
 
-use crate::digest::{Kind, Verdict};
-use crate::gate_report::GateReport;
+use crate::digest::Verdict;
 use crate::grid::Grid;
 use crate::history::{Histories, RunFileListing, TargetRunHistory};
 use crate::results::End;
 
-const FIX_TESTS_HINT: &str = "fix the tests, or list them as known failures";
-const RESTORE_SPECS_HINT: &str = "make the specs run again, or list them as known failures";
-const FIX_JOB_HINT: &str = "fix the job and run it again, or remove the target from the run file";
+pub(crate) const FIX_JOB_HINT: &str =
+    "fix the job and run it again, or remove the target from the run file";
 
 /// A reason why a gate does not pass.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -37,9 +31,9 @@ pub struct GateBlocker {
 /// A target (a configuration under test) whose recorded runs do not prove that it passes.
 #[derive(Clone, Debug)]
 pub(crate) struct InconclusiveTarget {
-    blocker: GateBlocker,
+    pub(crate) blocker: GateBlocker,
     /// Whether this blocks only a strict gate.
-    is_strict_only: bool,
+    pub(crate) is_strict_only: bool,
 }
 
 impl InconclusiveTarget {
@@ -89,7 +83,7 @@ impl InconclusiveTarget {
 }
 
 impl GateBlocker {
-    fn unknown(target: &str, message: String, hint: &'static str) -> Self {
+    pub(crate) fn unknown(target: &str, message: String, hint: &'static str) -> Self {
         Self {
             verdict: Verdict::Unknown,
             target: target.to_owned(),
@@ -99,7 +93,12 @@ impl GateBlocker {
         }
     }
 
-    fn failed(target: &str, message: String, hint: &'static str, tests: Vec<String>) -> Self {
+    pub(crate) fn failed(
+        target: &str,
+        message: String,
+        hint: &'static str,
+        tests: Vec<String>,
+    ) -> Self {
         Self { verdict: Verdict::Failed, target: target.to_owned(), message, hint, tests }
     }
 }
@@ -107,53 +106,5 @@ impl GateBlocker {
 impl fmt::Display for GateBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {} (hint: {})", self.target, self.message, self.hint)
-    }
-}
-
-impl GateReport {
-    /// Collects the blockers, and derives the verdict from them.
-    pub(crate) fn decide_verdict(mut self) -> Self {
-        let mut failing: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for (target, test) in self.digest.tests(Kind::Failing).chain(self.old_failures()) {
-            failing.entry(&target.name).or_default().push(test.test.clone());
-        }
-        let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
-            let message = format!(
-                "{} {} consistently",
-                count(tests.len(), "test"),
-                plural(tests.len(), "fails", "fail")
-            );
-            GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
-        }));
-        for group in self.coverage_losses() {
-            let specs = Vec::from_iter(group.specs.iter().map(|spec| spec.spec.clone()));
-            let message = format!(
-                "{} did not run {}",
-                count(specs.len(), "spec"),
-                describe_stop_cause(group)
-            );
-            blockers.extend(group.targets.iter().map(|target| {
-                GateBlocker::failed(target, message.clone(), RESTORE_SPECS_HINT, specs.clone())
-            }));
-        }
-        let inconclusive_runs = self.digest.deciding().filter_map(|target| {
-            Some(GateBlocker::unknown(&target.name, target.unclear.clone()?, FIX_JOB_HINT))
-        });
-        let inconclusive_targets =
-            self.inconclusive.iter().filter(|entry| self.is_strict() || !entry.is_strict_only);
-        let unknown =
-            inconclusive_targets.map(|entry| entry.blocker.clone()).chain(inconclusive_runs);
-        blockers.extend(
-            BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
-                .into_values(),
-        );
-        self.digest.verdict = blockers.first().map_or(self.digest.verdict, |worst| worst.verdict);
-        self.blockers = blockers;
-        self
-    }
-
-    /// Why the gate does not pass for a target.
-    pub(crate) fn blockers_for(&self, target: &str) -> impl Iterator<Item = &GateBlocker> {
-        self.blockers.iter().filter(move |blocker| blocker.target == target)
     }
 }

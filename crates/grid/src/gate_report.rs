@@ -1,6 +1,8 @@
 //! The complete report on a grid (the history of tests × runs): a summary of the newest runs, the specs that did not
 //! run, and whether the CI gate passes.
 
+mod verdict;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use multibeam_compare::gaps::{
@@ -11,9 +13,10 @@ use multibeam_reader::roster::NoResultCause;
 
 use crate::digest::{Digest, Kind, TargetDigest, TestDigest, changes_between_runs};
 use crate::gate::{GateBlocker, InconclusiveTarget};
-use crate::grid::{Grid, GridQuery};
+use crate::grid::Grid;
 use crate::history::{Histories, RunFileListing, build_target_histories};
 use crate::notes::{Notes, TargetIdentity};
+use crate::query::GridQuery;
 use crate::renames::Renames;
 use crate::results::{ColumnResults, End, Outcome, Results};
 

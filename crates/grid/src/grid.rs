@@ -9,21 +9,9 @@ use multibeam_reader::trend::Rules;
 
 use crate::history::{RunFileListing, build_target_histories};
 use crate::notes::Notes;
-use crate::results::{Column, ColumnResults, Results, TextId};
+use crate::query::GridQuery;
+use crate::results::{ColumnResults, Results, TextId};
 use crate::series::{GridContext, Series};
-
-/// Filters and grouping for a grid. The default shows everything, grouped by target.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct GridQuery {
-    /// Only these targets; all targets if empty.
-    pub targets: Vec<String>,
-    /// Only targets with all of these labels.
-    pub labels: BTreeMap<String, String>,
-    /// Only tests with this in their name. The order of tags does not matter.
-    pub text: Option<String>,
-    /// A series for each value of this label, instead of one for each target.
-    pub by: Option<String>,
-}
 
 /// Tests × runs for each target.
 #[derive(Clone, Debug)]
@@ -78,24 +66,6 @@ impl<'a> Grid<'a> {
         };
         let series = series.into_iter().filter_map(build_series).collect();
         Self { series, rules, now, is_by_target: query.by.is_none() }
-    }
-}
-
-// === impl GridQuery ===
-
-impl GridQuery {
-    pub(crate) fn matches(&self, column: &Column) -> bool {
-        let has_label = |(key, value)| column.labels.get(key) == Some(value);
-        (self.targets.is_empty() || self.targets.contains(&column.target))
-            && self.labels.iter().all(has_label)
-    }
-
-    /// The name of the series that a column belongs to; `None` if it lacks the label to group by.
-    pub(crate) fn series_of(&self, column: &Column) -> Option<String> {
-        match &self.by {
-            Some(key) => Some(format!("{key}={}", column.labels.get(key)?)),
-            None => Some(column.target.clone()),
-        }
     }
 }
 

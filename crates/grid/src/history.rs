@@ -10,8 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use multibeam_model::Timestamp;
 use multibeam_reader::recorded::{MatrixScope, TargetRunMetadata};
 
-use crate::grid::GridQuery;
 use crate::notes::Notes;
+use crate::query::GridQuery;
 use crate::renames::{self, Renames};
 use crate::results::{ColumnResults, End, Results};
 

@@ -16,6 +16,7 @@ mod grid;
 mod history;
 mod load;
 mod notes;
+mod query;
 mod renames;
 mod results;
 mod series;
@@ -25,10 +26,11 @@ pub mod stored;
 mod tests;
 
 pub use digest::{Cause, Change, Digest, Kind, TargetDigest, TestDigest, Verdict};
-pub use grid::{Grid, GridQuery};
+pub use grid::Grid;
 pub use load::{LoadedResults, load};
 pub use multibeam_reader::trend::Rules;
 pub use notes::{Note, Notes, NotesError};
+pub use query::GridQuery;
 pub use results::{CellOutcome, Column, End, Import, Results};
 pub use series::{ColumnHeader, Row, RunState, Series, State, Status};
 #[doc(hidden)]

@@ -11,8 +11,9 @@ use multibeam_model::SpecState;
 
 use crate::Rules;
 use crate::digest::{Digest, Kind, Verdict};
-use crate::grid::{Grid, GridQuery};
+use crate::grid::Grid;
 use crate::notes::Notes;
+use crate::query::GridQuery;
 use crate::results::{Column, End, Results};
 use crate::series::{RunState, Series, State, Status};
 use crate::show::{badge, github, json, junit, markdown, words};

@@ -3,20 +3,19 @@
 //! objects.
 
 mod active_checks;
-mod admission;
 mod objects;
 
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use active_checks::{CheckResults, CheckRunner};
-pub use admission::{attribute_mutations, detect_admission_mutations};
 use futures::future::{join_all, join3};
 use multibeam_probe::needs::{Checkup, DoctorTrust, NEEDS, UnmetNeed};
 pub use objects::{read_namespace_objects, timestamp_seconds_ago};
 use tokio::time::timeout;
 
 use crate::client::{Cluster, message_without_cluster};
+pub use crate::diagnosis::admission::{attribute_mutations, detect_admission_mutations};
 use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::diagnosis::doctor::{
     Finding, INCONCLUSIVE_PROBE_CHECK, RunRequirements, Severity, abbreviated_list, diagnose_in_run,

@@ -12,6 +12,7 @@ pub(crate) mod exec;
 #[doc(hidden)]
 pub mod forward;
 mod install;
+mod labels;
 mod lifecycle;
 pub(crate) mod namespace;
 mod nodes;

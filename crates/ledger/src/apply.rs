@@ -14,18 +14,8 @@ use multibeam_model::record::{
 use multibeam_model::reopen::ReopenEntry;
 use multibeam_model::{Epoch, ProcessId, RunId, SessionId, TargetId, Timestamp};
 
+use crate::context::ApplyContext;
 use crate::{Claim, Ledger, attempt, parts};
-
-/// The ledger state outside a run that is needed to apply a change to it.
-#[derive(Clone, Copy)]
-pub(crate) struct ApplyContext {
-    /// The newest epoch (term of an active coordinator).
-    pub(crate) epoch: Epoch,
-    /// The newest format that all members read.
-    pub(crate) format: u8,
-    /// The log entry that holds the change.
-    pub(crate) entry: PayloadRef,
-}
 
 impl Ledger {
     /// Applies the command at `index` in the log and returns the reply, which is the same on every replica.

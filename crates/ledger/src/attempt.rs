@@ -9,7 +9,7 @@ use multibeam_model::record::{
 };
 use multibeam_model::{AttemptId, GroupId, LossCause, ProcessId, TargetId, WorkerId};
 
-use crate::apply::ApplyContext;
+use crate::context::ApplyContext;
 use crate::plant::{self, Plant};
 
 pub(crate) fn assign(

@@ -15,6 +15,7 @@ mod apply;
 mod attachments;
 mod attempt;
 mod compat;
+mod context;
 mod digest;
 mod expectations;
 mod incidents;

@@ -12,12 +12,10 @@ use multibeam_results::plugins::{PLUGIN_JSON, PLUGINS, RESULTS};
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
 
+pub use crate::error::CHECKSUMS_FILE;
 use crate::error::{FileError, ReadError};
 use crate::files::read_small;
 use crate::limits::MAX_SUMMARY_BYTES;
-
-/// The file with the checksums, in the format of `sha256sum --check`.
-pub const CHECKSUMS_FILE: &str = "checksums.sha256";
 
 /// The file with a copy of the recorded outcome of the `ginkgo` command that started the run.
 pub const COMMAND_JOB_FILE: &str = "command.job";

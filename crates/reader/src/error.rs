@@ -8,7 +8,8 @@ use multibeam_conformance::junit::JunitError;
 use multibeam_ginkgo::report::ReportError;
 use multibeam_results::run_json::RunJsonError;
 
-use crate::checksums::CHECKSUMS_FILE;
+/// The file with the checksums, in the format of `sha256sum --check`.
+pub const CHECKSUMS_FILE: &str = "checksums.sha256";
 
 /// Why results cannot be read.
 #[derive(Debug, thiserror::Error)]

@@ -13,10 +13,11 @@ mod store;
 mod tests;
 
 #[doc(hidden)]
-pub use owner::{Owner, has_run_here};
+pub use owner::Owner;
 #[doc(hidden)]
 pub use phase::{Activity, Phase, Step};
 #[doc(hidden)]
 pub use store::{
-    OtherHost, is_liveness_observable, observe_phase, other_active_host, other_writing_host,
+    OtherHost, has_run_here, is_liveness_observable, observe_phase, other_active_host,
+    other_writing_host,
 };

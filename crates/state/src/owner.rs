@@ -28,13 +28,6 @@ struct Inner {
     lock: Option<File>,
 }
 
-/// Whether a run was executed in this directory. A run that was merged, downloaded, or run on services has only result
-/// files.
-#[must_use]
-pub fn has_run_here(directory: &RunDirectory) -> bool {
-    [directory.owner(), directory.ledger(), directory.prepared()].iter().any(|path| path.exists())
-}
-
 impl Owner {
     /// Creates and locks the directory of a new run, in the starting phase.
     ///
@@ -87,7 +80,7 @@ impl Owner {
         if store::observe_phase(directory).is_active() {
             return Ok(None);
         }
-        let stores_phase = has_run_here(directory);
+        let stores_phase = store::has_run_here(directory);
         let path = directory.owner();
         // A results directory may be untrusted, so never open a symlink or a pipe for writing.
         let is_regular_file = path.symlink_metadata().map_or(true, |metadata| metadata.is_file());

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::compat;
 use crate::host::Host;
-use crate::owner::has_run_here;
 use crate::phase::Phase;
 
 /// The version of the file.
@@ -141,4 +140,11 @@ pub(crate) fn is_locked(path: &Path) -> bool {
 
 fn path(directory: &RunDirectory) -> PathBuf {
     directory.hidden().join("phase.json")
+}
+
+/// Whether a run was executed in this directory. A run that was merged, downloaded, or run on services has only result
+/// files.
+#[must_use]
+pub fn has_run_here(directory: &RunDirectory) -> bool {
+    [directory.owner(), directory.ledger(), directory.prepared()].iter().any(|path| path.exists())
 }

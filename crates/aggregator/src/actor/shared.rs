@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 
 use super::Limits;
 use crate::error::LedgerError;
-use crate::metrics::WriteMetrics;
+use crate::histograms::WriteMetrics;
 use crate::store::SharedReader;
 
 /// This aggregator's Raft node.

@@ -5,7 +5,7 @@ use multibeam_model::SpecState;
 
 use super::{DAY, add, look, of, with};
 use crate::digest::{Kind, Verdict};
-use crate::grid::GridQuery;
+use crate::query::GridQuery;
 use crate::results::{Column, End, Results};
 use crate::series::Status;
 use crate::show::{github, junit, words};

@@ -4,8 +4,9 @@ use super::{add, of};
 use crate::Rules;
 use crate::digest::Verdict;
 use crate::gate_report::GateReport;
-use crate::grid::{Grid, GridQuery};
+use crate::grid::Grid;
 use crate::notes::Notes;
+use crate::query::GridQuery;
 use crate::results::Results;
 
 fn with_news(results: &Results, notes: &str, check: impl FnOnce(&Grid<'_>, GateReport)) {

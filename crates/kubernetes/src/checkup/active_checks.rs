@@ -18,8 +18,8 @@ use multibeam_probe::suspicion::Certainty;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::admission::{attribute_mutations, detect_admission_mutations};
 use crate::client::{Cluster, ClusterError, RetryBudget, list_mapped, status_message};
+use crate::diagnosis::admission::{attribute_mutations, detect_admission_mutations};
 use crate::diagnosis::doctor::capacity::{FIRST_NODE_CHECKUP_PODS, PodAllowance};
 use crate::diagnosis::doctor::node::NodeView;
 use crate::diagnosis::probe::ProbeSettings;

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 
 pub(crate) use scratch::{ScratchNamespace, ScratchPurpose, restricted_pod_spec};
 
-use super::objects::{MANAGED_BY, RUN_LABEL};
+use super::labels::{MANAGED_BY, RUN_LABEL};
 use crate::client::{Cluster, ClusterError, RetryBudget, read};
 
 /// The name of the namespace for the workers of a run.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use multibeam_model::run::PodSpec;
 use serde_json::{Value, json};
 
+pub use super::labels::{MANAGED_BY, RUN_LABEL};
 use super::namespace::{namespace_manifest, run_namespace_name};
 pub use crate::compat::pods_objects_names::*;
 use crate::pods::pull_secret::{DOCKER_CONFIG_KEY, PullSecret};
@@ -25,9 +26,6 @@ const PULL_SECRET_DIR: &str = "/run/multibeam-logins";
 /// The port on which a worker accepts connections. Each pod has a loopback interface of its own.
 pub const PORT: u16 = 7420;
 
-/// The label with the id of the run.
-pub const RUN_LABEL: &str = "multibeam.dev/run";
-
 /// The label with the number of a worker, from 1.
 pub const WORKER_LABEL: &str = "multibeam.dev/worker";
 
@@ -36,9 +34,6 @@ pub const START_NUMBER: &str = "multibeam.dev/start";
 
 /// The name of the worker's container. The pod may also have injected sidecars.
 pub(super) const WORKER_CONTAINER_NAME: &str = "worker";
-
-/// The label key and value on all objects that Multibeam creates for itself.
-pub const MANAGED_BY: (&str, &str) = ("app.kubernetes.io/managed-by", "multibeam");
 
 /// An unprivileged user and group, as in Multibeam's own image.
 const NONROOT_ID: u32 = 65532;

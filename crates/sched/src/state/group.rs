@@ -12,9 +12,8 @@ use std::collections::BTreeSet;
 
 use multibeam_model::outcome::ProcessEnd;
 use multibeam_model::plan::{BuiltInLimit, GroupPlan};
-use multibeam_model::{ClusterId, LossCause, ProcessId, SessionId};
+use multibeam_model::{ClusterId, LossCause, ProcessId, SessionId, SpecIndex};
 
-use super::offers::Offer;
 use super::recovered::RecoveredGroup;
 use crate::hints::Hints;
 use crate::tuning::{HEAVY_WEIGHT, MAX_IDLE_RETURNS};
@@ -242,5 +241,21 @@ impl GroupEnd {
     /// else leaves the target incomplete.
     pub(crate) fn from_loss(cause: &LossCause) -> Self {
         Self::GivenUp { failed: matches!(cause, LossCause::ClusterLost { .. }) }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Offer {
+    /// The specs that skipped themselves in the first result, and have run in none.
+    pub(crate) skipped: BTreeSet<SpecIndex>,
+    /// The clusters that have a result, or for which the ledger has refused an attempt.
+    pub(crate) tried_on: BTreeSet<ClusterId>,
+    /// Whether the group was lost too often.
+    pub(crate) is_exhausted: bool,
+}
+
+impl Offer {
+    pub(super) fn is_open(&self) -> bool {
+        !self.skipped.is_empty() && !self.is_exhausted
     }
 }

@@ -8,27 +8,11 @@
 use std::collections::BTreeSet;
 
 use multibeam_model::record::AttemptState;
-use multibeam_model::{AttemptId, ClusterId, GroupId, LossCause, Moment, SpecIndex};
+use multibeam_model::{AttemptId, ClusterId, GroupId, LossCause, Moment};
 
-use super::group::{GroupEnd, LiveAttempt};
+use super::group::{GroupEnd, LiveAttempt, Offer};
 use super::health::Outcome;
 use super::target::Target;
-
-#[derive(Clone, Debug)]
-pub(crate) struct Offer {
-    /// The specs that skipped themselves in the first result, and have run in none.
-    pub(crate) skipped: BTreeSet<SpecIndex>,
-    /// The clusters that have a result, or for which the ledger has refused an attempt.
-    pub(crate) tried_on: BTreeSet<ClusterId>,
-    /// Whether the group was lost too often.
-    pub(crate) is_exhausted: bool,
-}
-
-impl Offer {
-    pub(super) fn is_open(&self) -> bool {
-        !self.skipped.is_empty() && !self.is_exhausted
-    }
-}
 
 impl Target {
     /// Records the reports of a sealed (fully reported) attempt. Returns whether the health of a cluster may have

@@ -31,14 +31,16 @@ use self::hung::HangDetector;
 use super::attempt_spans::AttemptSpans;
 use super::blocking::with_blocking_io;
 use super::cluster::Outage;
-use super::process_exit::to_process_end;
 use super::start::{ProcessContext, StartError, StartedProcess, start_suite_process};
 use super::start_queue::{self, Inbox, PermitRequest, ProcessMessage, StartQueue};
 use crate::driver::{Driver, Input, Output, Ticket};
+use crate::guard::wire::Exit;
 use crate::spool::Loss;
 use crate::suite::crash_output::ErrorPipe;
 use crate::suite::process::Control;
 use crate::suite::server::IncomingRequest;
+
+const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
 
 /// How long a process may take to act on an "abort" answer after reading it. It only has to take an in-memory lock.
 const ABORT_REACTION_TIME: Duration = Duration::from_secs(1);
@@ -473,5 +475,16 @@ impl ProcessSupervisor {
                 }
             }
         }
+    }
+}
+
+pub(super) fn to_process_end(exit: Exit) -> ProcessEnd {
+    match exit {
+        Exit::Code(code) => ProcessEnd::Exit(code),
+        Exit::Signal(signal) => ProcessEnd::Signal(signal),
+        Exit::Killed => ProcessEnd::Signal(SIGKILL),
+        Exit::LeaseExpired => ProcessEnd::LeaseExpired,
+        // The guard was killed, and the kernel killed its child with it.
+        Exit::GuardLost => ProcessEnd::Signal(SIGKILL),
     }
 }

@@ -6,12 +6,11 @@ use std::time::Duration;
 use multibeam_ginkgo::argv::given;
 use multibeam_model::Timestamp;
 use multibeam_model::link::{ProcessEvent, ProcessOrder, StopMode};
-use multibeam_model::outcome::ProcessEnd;
 use multibeam_rt::clock::wall_ns;
 
 use super::cover;
 use super::files::merge_omitted;
-use super::process::{ProcessSupervisor, send_event};
+use super::process::{ProcessSupervisor, send_event, to_process_end};
 use super::raw_output::{REPORTS_DIR, RawOutput};
 use super::start::ProcessContext;
 use super::start_queue::Inbox;
@@ -21,8 +20,6 @@ use crate::driver::{Driver, Input, Output, ProcessExitEvent};
 use crate::guard::wire::Exit;
 use crate::suite::crash_output;
 use crate::suite::process::Handle;
-
-const SIGKILL: i32 = nix::sys::signal::Signal::SIGKILL as i32;
 
 /// How long to wait for a killed process's pending reports to reach the ledger.
 const UPLOAD_WAIT_AFTER_KILL: Duration = Duration::from_secs(1);
@@ -155,16 +152,5 @@ impl ProcessSupervisor {
             driver.handle(Input::Closed, &mut out);
             self.perform_outputs(&mut out).await;
         }
-    }
-}
-
-pub(super) fn to_process_end(exit: Exit) -> ProcessEnd {
-    match exit {
-        Exit::Code(code) => ProcessEnd::Exit(code),
-        Exit::Signal(signal) => ProcessEnd::Signal(signal),
-        Exit::Killed => ProcessEnd::Signal(SIGKILL),
-        Exit::LeaseExpired => ProcessEnd::LeaseExpired,
-        // The guard was killed, and the kernel killed its child with it.
-        Exit::GuardLost => ProcessEnd::Signal(SIGKILL),
     }
 }

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use super::ProbeSettings;
 use super::objects::{self, CONTAINER_NAME, CONTROLLER_CHECKS, ControllerCheck, IDLE_OBJECT_NAME};
-use crate::checkup::detect_admission_mutations;
 use crate::client::redact::redact;
 use crate::client::{Cluster, ClusterError, RetryBudget, message_without_cluster, status_message};
+use crate::diagnosis::admission::detect_admission_mutations;
 use crate::diagnosis::doctor::capacity::PodAllowance;
 use crate::pods::exec::{self, ExecOutcome};
 use crate::pods::namespace::ScratchNamespace;

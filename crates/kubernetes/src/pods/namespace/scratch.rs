@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::namespace_manifest;
 use crate::client::{Cluster, ClusterError, RetryBudget};
 use crate::leftovers::cleanup::E2E_RUN_LABEL;
-use crate::pods::objects::MANAGED_BY;
+use crate::pods::labels::MANAGED_BY;
 use crate::pods::pull_secret::PullSecret;
 
 const PULL_SECRET_NAME: &str = "logins";

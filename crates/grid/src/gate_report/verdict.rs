@@ -1,0 +1,61 @@
+//! Decides whether `multibeam grid --gate` passes, and collects the reasons if it does not.
+
+use std::collections::BTreeMap;
+
+use multibeam_compare::show::gaps::describe_stop_cause;
+use multibeam_text::{count, plural};
+
+use super::GateReport;
+use crate::digest::Kind;
+use crate::gate::{FIX_JOB_HINT, GateBlocker};
+
+const FIX_TESTS_HINT: &str = "fix the tests, or list them as known failures";
+const RESTORE_SPECS_HINT: &str = "make the specs run again, or list them as known failures";
+
+impl GateReport {
+    /// Collects the blockers, and derives the verdict from them.
+    pub(crate) fn decide_verdict(mut self) -> Self {
+        let mut failing: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for (target, test) in self.digest.tests(Kind::Failing).chain(self.old_failures()) {
+            failing.entry(&target.name).or_default().push(test.test.clone());
+        }
+        let mut blockers = Vec::from_iter(failing.into_iter().map(|(target, tests)| {
+            let message = format!(
+                "{} {} consistently",
+                count(tests.len(), "test"),
+                plural(tests.len(), "fails", "fail")
+            );
+            GateBlocker::failed(target, message, FIX_TESTS_HINT, tests)
+        }));
+        for group in self.coverage_losses() {
+            let specs = Vec::from_iter(group.specs.iter().map(|spec| spec.spec.clone()));
+            let message = format!(
+                "{} did not run {}",
+                count(specs.len(), "spec"),
+                describe_stop_cause(group)
+            );
+            blockers.extend(group.targets.iter().map(|target| {
+                GateBlocker::failed(target, message.clone(), RESTORE_SPECS_HINT, specs.clone())
+            }));
+        }
+        let inconclusive_runs = self.digest.deciding().filter_map(|target| {
+            Some(GateBlocker::unknown(&target.name, target.unclear.clone()?, FIX_JOB_HINT))
+        });
+        let inconclusive_targets =
+            self.inconclusive.iter().filter(|entry| self.is_strict() || !entry.is_strict_only);
+        let unknown =
+            inconclusive_targets.map(|entry| entry.blocker.clone()).chain(inconclusive_runs);
+        blockers.extend(
+            BTreeMap::from_iter(unknown.map(|blocker| (blocker.target.clone(), blocker)))
+                .into_values(),
+        );
+        self.digest.verdict = blockers.first().map_or(self.digest.verdict, |worst| worst.verdict);
+        self.blockers = blockers;
+        self
+    }
+
+    /// Why the gate does not pass for a target.
+    pub(crate) fn blockers_for(&self, target: &str) -> impl Iterator<Item = &GateBlocker> {
+        self.blockers.iter().filter(move |blocker| blocker.target == target)
+    }
+}

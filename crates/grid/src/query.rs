@@ -1,0 +1,34 @@
+//! Selects the targets and tests that a grid of test history shows.
+
+use std::collections::BTreeMap;
+
+use crate::results::Column;
+
+/// Filters and grouping for a grid. The default shows everything, grouped by target.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct GridQuery {
+    /// Only these targets; all targets if empty.
+    pub targets: Vec<String>,
+    /// Only targets with all of these labels.
+    pub labels: BTreeMap<String, String>,
+    /// Only tests with this in their name. The order of tags does not matter.
+    pub text: Option<String>,
+    /// A series for each value of this label, instead of one for each target.
+    pub by: Option<String>,
+}
+
+impl GridQuery {
+    pub(crate) fn matches(&self, column: &Column) -> bool {
+        let has_label = |(key, value)| column.labels.get(key) == Some(value);
+        (self.targets.is_empty() || self.targets.contains(&column.target))
+            && self.labels.iter().all(has_label)
+    }
+
+    /// The name of the series that a column belongs to; `None` if it lacks the label to group by.
+    pub(crate) fn series_of(&self, column: &Column) -> Option<String> {
+        match &self.by {
+            Some(key) => Some(format!("{key}={}", column.labels.get(key)?)),
+            None => Some(column.target.clone()),
+        }
+    }
+}
