@@ -1,6 +1,16 @@
 //! Lists the conformance tests that each Kubernetes release requires, and verifies that results, on disk or in an
 //! archive, prove that they passed.
 //!
+//! ```no_run
+//! use multibeam_conformance::{Request, input, verify};
+//!
+//! for evidence in input::collect(&["v1.36/my-product".into()])? {
+//!     let result = verify(&evidence, &Request::default());
+//!     println!("{}: {:?}", result.place, result.verdict);
+//! }
+//! # Ok::<(), input::InputError>(())
+//! ```
+//!
 //! A verification has three steps. [`input::collect`] streams directories, archives, and single files into one
 //! [`Evidence`] per directory of results. [`verify()`] checks the evidence against the [`rules`] and the required tests
 //! of a [`catalog`]. [`report`] prints the findings as text or in machine-readable formats.

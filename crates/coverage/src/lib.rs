@@ -1,5 +1,15 @@
 //! Measures which Kubernetes API operations tests use, from the audit logs of API servers.
 //!
+//! ```
+//! use multibeam_coverage::matching::Router;
+//! use multibeam_coverage::operations;
+//!
+//! let release = operations::releases().into_iter().max().expect("some releases are built in");
+//! let api = operations::built_in(release);
+//! let index = Router::new(&api).find("list", "/api/v1/namespaces/default/pods?limit=500");
+//! assert_eq!(index.map(|index| api[index].name.as_str()), Ok("listCoreV1NamespacedPod"));
+//! ```
+//!
 //! [`operations`] lists the operations of each release, [`matching`] maps a request to its operation, and [`events`]
 //! parses audit logs. A [`Store`] is an SQLite database of the results, with tables and views modelled on APISnoop's.
 //! [`answers`] has ready-made queries, [`page`] generates an HTML report, and [`live`] follows a running test. A
