@@ -30,3 +30,16 @@ fn slow_every_crate_is_tested_with_the_features_of_the_workspace() {
         );
     }
 }
+
+#[test]
+fn the_binary_has_no_test_fixtures() {
+    let tree = cargo(&[
+        "tree",
+        "--package=multibeam",
+        "--edges=normal",
+        "--prefix=none",
+        "--format={lib} with [{f}]",
+    ]);
+    assert!(tree.contains("multibeam_ginkgo with"), "{tree}");
+    assert_eq!(tree.lines().find(|line| line.contains("fixtures")), None);
+}
