@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 
 use multibeam_probe::admission::Change;
 use multibeam_probe::state::{
-    ContainerWaitReason, is_node_full, is_start_error, is_terminal_pod_phase, lacks_sandbox_image,
+    ContainerWaitReason, SANDBOX_RETRY, is_node_full, is_start_error, is_terminal_pod_phase,
+    lacks_sandbox_image,
 };
 use multibeam_text::shorten;
 use regex::Regex;
@@ -127,9 +128,9 @@ fn pod_obstacle(snapshot: &Snapshot, pod: &Value, age: i64) -> Option<(Kind, Str
         return Some((Kind::NotReady, json_str(&unhealthy["message"]).to_owned()));
     }
     // The kubelet's latest event about the pod.
-    let last = events
-        .iter()
-        .rfind(|event| event["reason"] != "Scheduled" && event["reason"] != "FailedScheduling");
+    let last = events.iter().rfind(|event| {
+        !["Scheduled", "FailedScheduling", SANDBOX_RETRY].contains(&json_str(&event["reason"]))
+    });
     let (reason, message) =
         last.map_or(("", ""), |event| (json_str(&event["reason"]), json_str(&event["message"])));
     let is_network = ["network", "cni"].iter().any(|word| message.to_lowercase().contains(word));

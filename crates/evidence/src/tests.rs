@@ -62,6 +62,21 @@ fn a_pod_is_held_up_after_a_while_and_keeps_its_state_when_it_is_deleted() {
 }
 
 #[test]
+fn retries_of_a_sandbox_do_not_hide_why_it_failed() {
+    let mut store = store();
+    store.put(Resource::Pods, pod("own", "web", json!({"phase": "Pending"})), at(1));
+    let event = |reason: &str, message: &str| json!({"involvedObject": {"uid": "web"}, "reason": reason, "message": message});
+    let mut snapshot = snapshot(&store, 0, 60);
+    snapshot.events = vec![
+        event("FailedCreatePodSandBox", "failed to setup network for sandbox \"17\": no plugin"),
+        event("SandboxChanged", ""),
+    ];
+    assert_eq!(obstacles(&snapshot)[0].text(), "pod web on n: gets no network: no plugin");
+    snapshot.events.push(event("Pulled", ""));
+    assert_eq!(obstacles(&snapshot)[0].kind, ObstacleKind::Other, "a retry has succeeded");
+}
+
+#[test]
 fn a_spec_has_only_its_own_namespaces_and_the_objects_that_came_before_them() {
     let mut store = store();
     store.put(Resource::Pods, pod("next", "early", json!({})), at(5));

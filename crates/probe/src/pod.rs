@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use serde_json::Value;
 
-use crate::state::{ContainerWaitReason, is_node_full, json_items, json_str};
+use crate::state::{ContainerWaitReason, SANDBOX_RETRY, is_node_full, json_items, json_str};
 
 /// How many failed starts make a pod stuck. A single one also happens in healthy clusters.
 const MIN_FAILED_STARTS: u64 = 2;
@@ -89,8 +89,13 @@ impl PodStartState {
             events,
             if is_creating_sandbox { "FailedCreatePodSandBox" } else { "Failed" },
         );
+        let retries = if is_creating_sandbox {
+            occurrence_count(&events_of(pod, events, SANDBOX_RETRY))
+        } else {
+            0
+        };
         match failures.last() {
-            Some(last) if occurrence_count(&failures) >= MIN_FAILED_STARTS => {
+            Some(last) if occurrence_count(&failures).max(retries) >= MIN_FAILED_STARTS => {
                 Self::Stuck(reason_and_message(last))
             }
             Some(last) => Self::Starting(reason_and_message(last)),

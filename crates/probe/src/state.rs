@@ -2,6 +2,11 @@
 
 use serde_json::Value;
 
+/// The reason of the event for each new attempt to replace a broken sandbox. If the runtime cannot delete that sandbox,
+/// only this event repeats, and the original failure is reported once.
+#[doc(hidden)]
+pub const SANDBOX_RETRY: &str = "SandboxChanged";
+
 /// Why a container waits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContainerWaitReason {

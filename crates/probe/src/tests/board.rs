@@ -221,6 +221,9 @@ fn a_pod_that_does_not_start_is_a_fault_only_with_a_reason_that_lasts() {
         (vec![], 1, None),
         (vec![sandbox(1)], 1, None),
         (vec![sandbox(1), sandbox(1)], 1, Some(Kind::PodSandbox)),
+        (vec![sandbox(1), event("SandboxChanged", "", 1)], 1, None),
+        (vec![sandbox(1), event("SandboxChanged", "", 2)], 1, Some(Kind::PodSandbox)),
+        (vec![event("SandboxChanged", "", 2)], 1, None),
         // The API server takes ten seconds for each answer.
         (vec![sandbox(3)], 10, None),
         (vec![sandbox(3), event("Pulling", "", 1)], 1, None),
