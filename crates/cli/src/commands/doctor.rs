@@ -30,8 +30,7 @@ pub(super) async fn run(args: DoctorArgs, color: ColorChoice) -> Result<Exit, Cl
             .await?;
     let (is_multi_cluster, release) =
         (clusters.len() > 1, args.release.map(|minor| minor.to_string()));
-    let mut examination =
-        Examination::diagnose(clusters, run_file, release, &stderr_notices()).await;
+    let mut examination = Examination::diagnose(clusters, run_file, release).await;
     let completed = async {
         let pods = Pods { pull: args.pull, probe: args.probe, images, registry: args.registry };
         if (pods.pull || pods.probe) && !run_pod_checks(&mut examination, pods).await? {

@@ -33,9 +33,9 @@ impl Examination {
         clusters: Vec<Access>,
         run_file: Option<LoadedRunFile>,
         release: Option<String>,
-        notices: &Notices,
+        _: &Notices,
     ) -> Self {
-        Self::diagnose(clusters, run_file, release, notices).await
+        Self::diagnose(clusters, run_file, release).await
     }
 
     /// The former name of [`Self::run_pod_checks`].

@@ -102,7 +102,6 @@ impl Examination {
         clusters: Vec<Access>,
         run_file: Option<LoadedRunFile>,
         release: Option<String>,
-        _: &Notices,
     ) -> Self {
         let requirements =
             cluster_requirements(release.clone(), run_file.as_ref(), clusters.len()).await;
