@@ -215,8 +215,8 @@ fn legend(comparison: &Comparison) -> Markup {
         }
         @if !comparison.earlier.is_empty() {
             p {
-                "Earlier runs: " (visible(&list(&comparison.earlier))) ". A result that "
-                "changed once is new or fixed. One that changed more often is flaky."
+                "Earlier runs: " (visible(&list(&comparison.earlier))) ". They decide whether "
+                "a failure is new, consistent, flaky, or fixed, by the same rules as in the grid."
             }
         }
     }
