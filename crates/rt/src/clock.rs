@@ -81,11 +81,7 @@ mod tests {
     }
 
     #[test]
-    fn wall_time_is_that_of_the_system() {
-        let before = SystemTime::now();
-        let wall = UNIX_EPOCH + std::time::Duration::from_nanos(wall_ns() as u64);
-        // Either order is accepted, because the clock may be set back between the two readings.
-        assert!(wall.duration_since(before).is_ok() || before.duration_since(wall).is_ok());
+    fn wall_time_is_in_nanoseconds_since_1970() {
         assert!(wall_ns() > 1_700_000_000_000_000_000);
     }
 }
