@@ -50,8 +50,8 @@ const RESERVED_FLAGS: [&str; 18] = [
     "test.parallel",
 ];
 
-/// Flags that select specs. The processes that run specs get these filters as the dry run reported them, because the
-/// suite may add filters to the user's.
+/// Flags that select specs. A suite may add its own filters, so suite processes get the effective filters from the dry
+/// run instead of the user's.
 const FILTER_FLAGS: [&str; 6] = [
     "ginkgo.focus",
     "ginkgo.skip",
@@ -197,9 +197,8 @@ impl SuiteOptions {
             if RESERVED_FLAGS.contains(&name) {
                 return Err(ArgvError::Owned { flag: name.to_owned() });
             }
-            // `--name value`: only for known flags is it certain that the next word is the value. For
-            // others, a word without a dash must be the value, unless the flag is a boolean one. Then the
-            // word would end the flags.
+            // `--name value`: a filter flag always takes the next argument. The types of other flags are unknown,
+            // so any following argument without a dash is assumed to be the value.
             let next_is_value =
                 remaining_args.as_slice().first().is_some_and(|next| parse_flag(next).is_none());
             if value.is_none() && (FILTER_FLAGS.contains(&name) || next_is_value) {

@@ -33,16 +33,17 @@ pub(crate) struct RunRequest {
     format: u32,
     pub(crate) options: Options,
     pub(crate) criteria: TriageCriteria,
+    /// Whether the user asked for a certified run.
     pub(crate) is_certified: bool,
     /// The SHA-256 of each target's environment variables, for `merge`.
     pub(crate) variables: BTreeMap<String, String>,
-    /// The id of the run on services whose failed specs this run retries.
+    /// If this run only retries failed specs on a coordinator service: the id of the original run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) tries_of: Option<String>,
     /// For a run on a coordinator service: the run file's skipped specs and their reasons, by target name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) skips: BTreeMap<String, Vec<SkipWithReason>>,
-    /// The run's expected targets, if it counts in the test history.
+    /// The targets that must have results; `None` if the run is left out of the test history.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) expected: Option<ExpectedResults>,
     /// Digests of the flags that started the run, which a resume may repeat.

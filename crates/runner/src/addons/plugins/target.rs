@@ -41,9 +41,9 @@ pub(super) struct PluginContext<'a> {
     pub(super) notices: &'a Notices,
 }
 
-/// Whether the pods of a target's plugins were cleaned up.
+/// Whether the run tried to delete the pods of a target's plugins. A failed deletion is only a warning.
 enum PodCleanup {
-    Removed,
+    Attempted,
     /// The run was stopped before it acquired the run lock.
     Unknown,
 }
@@ -175,7 +175,7 @@ async fn run_on_cluster(
     }
     // If the release fails, the lock expires by itself.
     let _ = OptionFuture::from(lock.map(RunLock::release)).await;
-    result.map(|()| PodCleanup::Removed)
+    result.map(|()| PodCleanup::Attempted)
 }
 
 /// Connects to `previous_cluster`, where an earlier attempt started the plugins, or else to the first cluster that
