@@ -118,7 +118,8 @@ impl HtmlReport {
                 .then(|| serde_json::to_string_pretty(&object))
                 .transpose()
         };
-        extend().ok().flatten().map_or_else(|| summary.to_owned(), |json| json + "\n")
+        let line_ending = &summary[summary.trim_end().len()..];
+        extend().ok().flatten().map_or_else(|| summary.to_owned(), |json| json + line_ending)
     }
 
     /// The message of a failure for a summary. If no cause is known, a last line names the step in which the spec
@@ -169,6 +170,7 @@ mod tests {
             "{once}"
         );
         assert_eq!(report.with_causes(&once), once);
+        assert_eq!(report.with_causes(summary.trim_end()), once.trim_end());
     }
 
     #[test]
