@@ -48,7 +48,7 @@ impl Peers {
         self.set_members(members)
     }
 
-    /// Encodes a snapshot on a separate thread, sends it, and reports the result with [`PeerEvent::SnapshotSent`]. An
+    /// Encodes a snapshot on a separate thread, sends it, and reports the result with `PeerEvent::SnapshotSent`. An
     /// unfinished earlier transfer to the same member is aborted without a report.
     pub fn snapshot(
         &self,

@@ -16,7 +16,7 @@ impl<'a> Order<'a> {
 }
 
 impl ProbeOutcome {
-    /// Whether [`ListedSpec::selected`] is reliable. Detection has false positives but no false negatives, so it is
+    /// Whether `ListedSpec::selected` is reliable. Detection has false positives but no false negatives, so it is
     /// correct if its count equals Ginkgo's.
     pub fn tells_selection(&self) -> bool {
         self.is_selection_reliable()
