@@ -152,7 +152,7 @@ pub struct TargetHistory {
 
 /// A spec that passes now, but did not always.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Unsteady", rename_all = "camelCase")]
 pub struct UnstableSpec {
     /// The spec's full text.
     pub spec: String,
@@ -162,7 +162,7 @@ pub struct UnstableSpec {
 
 /// Specs that all have results in the same subset of the targets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Uneven", rename_all = "camelCase")]
 pub struct PartiallyRunSpecs {
     /// The targets where the specs have a result.
     pub ran: Vec<String>,

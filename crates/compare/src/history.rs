@@ -7,7 +7,7 @@ pub use crate::compat::history_names::*;
 
 /// How the outcome of a spec in a target compares with its outcomes in earlier runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase", tag = "kind")]
+#[serde(rename = "Steadiness", rename_all = "camelCase", tag = "kind")]
 pub enum FailureTrend {
     /// The spec fails intermittently, or passed only on retry.
     Flaky {

@@ -64,7 +64,7 @@ pub struct Cause {
 
 /// The summary of one target's newest runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "TargetNews", rename_all = "camelCase")]
 pub struct TargetDigest {
     /// The target's name.
     pub name: String,
@@ -99,7 +99,7 @@ pub struct Change {
 
 /// A test that is failing, flaky, or recently fixed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "TestNews", rename_all = "camelCase")]
 pub struct TestDigest {
     /// The test's name.
     pub test: String,

@@ -44,6 +44,7 @@ struct CacheEntry {
 
 /// Cached results, indexed by where they were read from.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename = "Stored")]
 pub struct ResultsCache {
     /// The results.
     pub results: Results,

@@ -144,6 +144,7 @@ pub struct Part {
 
 /// Identifies a report within its run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "PartOf")]
 pub enum ReportId {
     /// The report of a spec.
     Report {

@@ -12,7 +12,7 @@ use crate::outcome::SpecState;
 
 /// How the specs of a target have ended so far, according to the ledger.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Counted", rename_all = "camelCase")]
 pub struct LedgerCounts {
     /// How many selected specs ended in each state, without those that did not run.
     pub states: BTreeMap<SpecState, u32>,

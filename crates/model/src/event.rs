@@ -32,7 +32,7 @@ pub struct Event {
 
 /// The kind of an [`Event`], with its details.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case", rename_all_fields = "camelCase", tag = "event")]
+#[serde(rename = "What", rename_all = "kebab-case", rename_all_fields = "camelCase", tag = "event")]
 pub enum EventKind {
     /// The run started, or was resumed.
     RunStarted {

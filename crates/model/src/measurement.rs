@@ -24,6 +24,7 @@ pub struct Measurement {
 
 /// How long one spec took.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "Took")]
 pub struct SpecTiming {
     /// The spec's full text.
     pub spec: String,

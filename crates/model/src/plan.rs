@@ -55,7 +55,7 @@ pub struct PlannedGroup {
 
 /// The initial forecast of a target. All times count from the target's start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Planned", rename_all = "camelCase")]
 pub struct InitialForecast {
     /// How long the target takes if every spec takes as long as expected.
     pub expected: Duration,

@@ -151,6 +151,7 @@ impl ProcessOrder {
 
 /// How a process is stopped. A later variant replaces an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename = "StopHow")]
 pub enum StopMode {
     /// Let the process finish the running group, and return the groups that have not started. This is for a process 1
     /// in its serial phase whose share will be redistributed.

@@ -74,6 +74,7 @@ pub struct PartsRecord {
 
 /// The cancellation of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Cancelled")]
 pub struct CancellationRecord {
     /// The display name of the requester.
     pub by: String,
@@ -85,6 +86,7 @@ pub struct CancellationRecord {
 
 /// The result of one cluster clean-up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Cleaned")]
 pub struct CleanupRecord {
     /// The cluster.
     pub cluster: ClusterId,

@@ -59,6 +59,7 @@ pub enum ClusterFinding {
 
 /// Describes what a running spec is waiting for.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Waiting")]
 pub struct SpecWait {
     /// Where the spec runs.
     pub process: ProcessId,

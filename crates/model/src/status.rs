@@ -193,7 +193,7 @@ pub struct Outlook {
 
 /// The results so far of an attempt that is not yet sealed (fully reported).
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Unsealed", rename_all = "camelCase")]
 pub struct UnsealedAttempt {
     /// The attempt.
     pub attempt: AttemptId,

@@ -15,6 +15,7 @@ use crate::observation::{Check, Family, Observation, Observations, Outcome};
 
 /// The result of one probe during a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Probed")]
 pub struct ProbeDiagnosis {
     /// When the probe ended, in milliseconds since 1970.
     pub at: u64,

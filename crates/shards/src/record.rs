@@ -53,7 +53,7 @@ pub struct TargetRecord {
 
 /// How a shard has divided the specs of a target.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Divided", rename_all = "camelCase")]
 pub struct DivisionRecord {
     /// The SHA-256 of the suite's binary.
     pub suite: String,
@@ -65,6 +65,7 @@ pub struct DivisionRecord {
 
 /// The content of `merged.json`, which marks a run that `merge` created.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename = "Merged")]
 pub struct MergeRecord {
     /// [`FORMAT`].
     pub format: u32,

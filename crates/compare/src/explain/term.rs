@@ -23,7 +23,7 @@ pub struct Term {
 
 /// A predicate on the value of a label. Earlier variants are preferred.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-#[serde(rename_all = "camelCase", tag = "test", content = "value")]
+#[serde(rename = "Test", rename_all = "camelCase", tag = "test", content = "value")]
 pub enum LabelPredicate {
     /// The label has this value.
     Is(String),

@@ -25,6 +25,7 @@ const MAX_DAYS_EARLY: i32 = 14;
 
 /// A warning that the known test lists do not cover the newest Kubernetes release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename = "Outdated")]
 pub struct OutdatedLists {
     /// The day on which the built-in lists were made.
     #[serde(serialize_with = "serialize_date")]

@@ -33,6 +33,7 @@ pub struct Change {
 
 /// A test whose text differs between the two lists.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename = "Renamed")]
 pub struct RenamedTest {
     /// The `sig-...` that it belongs to in the new list, or an empty string.
     pub sig: String,

@@ -8,6 +8,7 @@ use crate::store::{Store, StoreError, encode_release};
 
 /// One test's requests for one operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename = "Touch")]
 pub struct OperationUsage {
     /// The test, or an empty text outside of tests.
     pub test: String,
@@ -33,7 +34,7 @@ pub enum UsageFilter<'a> {
 
 /// A group of requests that match no API operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(rename = "Unmatched", rename_all = "camelCase")]
 pub struct UnmatchedRequests {
     /// Their verb and path, with placeholders for names.
     pub request: String,

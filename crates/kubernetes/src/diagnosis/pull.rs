@@ -57,6 +57,7 @@ impl Default for PullSettings {
 
 /// An image that a node could not pull.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename = "Unpulled")]
 pub struct PullFailure {
     /// The image.
     pub image: String,
