@@ -129,7 +129,8 @@ fn a_run_is_watched_and_cancelled_from_other_terminals() {
     // Ctrl-C only ends the attached view.
     left.signal(Signal::SIGINT);
     let _ = left.wait();
-    assert_eq!(logged.stdout(), "", "the spec has not ended");
+    logged.wait_for_output("running [sig-zoo] Dangerous hangs and listens");
+    assert!(!logged.stdout().contains("interrupted"), "the spec has not ended");
 
     // The results so far can be written to another directory before the run ends.
     let so_far = scratch.run(["results", "--to", "so-far", "--json"]).expect(0).stdout;
