@@ -17,7 +17,7 @@ use tokio::time::Instant;
 use tonic::Status;
 
 use crate::clock::Clock;
-use crate::committer::{self};
+use crate::committer;
 use crate::effects::CommitOutcome;
 use crate::effects::EffectSender;
 use crate::ledger::Ledger;

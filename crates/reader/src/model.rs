@@ -1,6 +1,6 @@
 //! The tool-independent data model for test results: runs, their targets, and their tests.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use multibeam_conformance::junit::FailedCaseText;
@@ -9,10 +9,10 @@ use multibeam_model::Timestamp;
 
 use crate::end::End;
 use crate::error::{ReadError, Warning};
+use crate::metadata::TargetRunMetadata;
 use crate::order::{self, Slot};
 use crate::outcome::Outcome;
-use crate::outcomes::{self};
-use crate::recorded::TargetRunMetadata;
+use crate::outcomes;
 use crate::roster::Roster;
 
 /// A run.
@@ -226,5 +226,23 @@ impl Test {
     #[must_use]
     pub fn has_failed(&self) -> bool {
         self.role != Role::Repeat && self.outcome.failed() == Some(true)
+    }
+}
+
+/// Lists a spec as skipped in the runs that did not select it, if it failed in another run. Otherwise its absence would
+/// [count as a pass](crate::trend::marks), as for tools that list only failures.
+#[doc(hidden)]
+pub fn mark_unselected_failures_skipped(runs: &mut [Run]) {
+    let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
+    let failed =
+        BTreeSet::from_iter(tests.filter(|test| test.has_failed()).map(|test| test.name.clone()));
+    for target in runs.iter_mut().flat_map(|run| &mut run.targets) {
+        let Roster { filtered, pending, .. } = &target.roster;
+        for name in failed.iter().filter(|name| filtered.contains(*name) || pending.contains(*name))
+        {
+            if let Err(at) = target.tests.binary_search_by(|test| test.name.cmp(name)) {
+                target.tests.insert(at, Test::new(name.clone(), Role::Test, Outcome::Skipped));
+            }
+        }
     }
 }

@@ -37,8 +37,8 @@ use crate::error::ReadError;
 use crate::files::read_small;
 use crate::formats::junit;
 use crate::limits::{EARLIER_BYTES, EARLIER_RUNS, MAX_SUMMARY_BYTES};
-use crate::model::{Run, TargetRun, Test};
-use crate::roster::{Roster, mark_unselected_failures_skipped};
+use crate::model::{Run, TargetRun, Test, mark_unselected_failures_skipped};
+use crate::roster::Roster;
 use crate::{context, plugins};
 
 /// The files of a run of Multibeam.

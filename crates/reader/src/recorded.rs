@@ -15,34 +15,15 @@ use multibeam_results::run_json::timestamp;
 use multibeam_results::triage::{TRIAGE_JSON, Triage};
 use multibeam_results::{Conclusion, RunJson};
 use multibeam_state::{Activity, Phase, Step, is_liveness_observable, observe_phase};
-use serde::{Deserialize, Serialize};
 
 use crate::checksums::{ERROR_MARKER_FILE, read_verified_json};
 use crate::end::{End, Reason};
 use crate::error::ReadError;
 use crate::location::{RunLocation, RunLocationKind};
+pub use crate::metadata::TargetRunMetadata;
 use crate::model::{Run, TargetRun};
 use crate::own::{RunResults, has_results, no_results_reason, read_expected_results};
 pub use crate::search::find_with_unfinished as find;
-
-/// The metadata that a run recorded about one of its targets.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TargetRunMetadata {
-    /// When the run or the merge started.
-    pub created: Timestamp,
-    /// How much of the test matrix (the set of targets, or configurations under test) the run covers.
-    pub scope: MatrixScope,
-    /// The matrix that the run file defines.
-    pub run_file: Option<RunFileOutline>,
-    /// The text of the run's known-failures file.
-    pub notes: Option<String>,
-    /// The jobs that contributed results to the target. Empty if a merge found none for it.
-    pub jobs: BTreeSet<String>,
-    /// The jobs of all targets of the run.
-    pub all_jobs: BTreeSet<String>,
-    /// A reason why the job fails regardless of flaky specs and known failures.
-    pub objection: Option<String>,
-}
 
 /// Like [`RunLocation::read`], but includes every expected target. A target is incomplete unless its job reached a
 /// conclusion.

@@ -13,8 +13,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::formats::ginkgo::name;
 use crate::limits::{MAX_ROSTER_BYTES, MAX_SKIP_REASON_BYTES};
-use crate::model::{Role, Run, Test};
-use crate::outcome::Outcome;
 
 /// All specs of the suites of a target. It is empty if no file is from Ginkgo.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -236,23 +234,6 @@ impl<T> NoResultCause<T> {
             Self::Skipped(message) => NoResultCause::Skipped(convert(message)),
             Self::HeldBack => NoResultCause::HeldBack,
             Self::Unknown => NoResultCause::Unknown,
-        }
-    }
-}
-
-/// Lists a spec as skipped in the runs that did not select it, if it failed in another run. Otherwise its absence would
-/// [count as a pass](crate::trend::marks), as for tools that list only failures.
-pub fn mark_unselected_failures_skipped(runs: &mut [Run]) {
-    let tests = runs.iter().flat_map(|run| &run.targets).flat_map(|target| &target.tests);
-    let failed =
-        BTreeSet::from_iter(tests.filter(|test| test.has_failed()).map(|test| test.name.clone()));
-    for target in runs.iter_mut().flat_map(|run| &mut run.targets) {
-        let Roster { filtered, pending, .. } = &target.roster;
-        for name in failed.iter().filter(|name| filtered.contains(*name) || pending.contains(*name))
-        {
-            if let Err(at) = target.tests.binary_search_by(|test| test.name.cmp(name)) {
-                target.tests.insert(at, Test::new(name.clone(), Role::Test, Outcome::Skipped));
-            }
         }
     }
 }

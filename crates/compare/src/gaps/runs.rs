@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use multibeam_reader::roster::{NoResultCause, Roster, mark_unselected_failures_skipped};
+use multibeam_reader::roster::{NoResultCause, Roster};
 use multibeam_reader::trend::Rules;
-use multibeam_reader::{Run, TargetRun, comparable, order};
+use multibeam_reader::{Run, TargetRun, comparable, mark_unselected_failures_skipped, order};
 
 use super::{CoverageGaps, RunCoverage, SelectedOutcome, TargetTimeline, pack_names};
 use crate::compare::{CompareError, Comparison, compare};
